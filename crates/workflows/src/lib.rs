@@ -5,7 +5,7 @@ mod batches;
 pub mod definitions;
 mod due_queues;
 mod expected_results;
-mod fetches;
+pub mod fetches;
 mod lists;
 mod pacing;
 mod ports;

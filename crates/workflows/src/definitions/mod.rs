@@ -12,8 +12,6 @@ mod history;
 mod names;
 mod parse;
 mod references;
-#[cfg(test)]
-mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

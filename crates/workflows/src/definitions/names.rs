@@ -28,7 +28,7 @@ impl Document for StoredName {
 
 impl Definitions {
     /// Returns the names of the owner's workflows, including those that were deleted or removed from the folder.
-    pub(crate) async fn names_including_deleted(&self, owner: &Owner) -> Result<BTreeSet<String>> {
+    pub async fn names_including_deleted(&self, owner: &Owner) -> Result<BTreeSet<String>> {
         // The definitions are read first, so a workflow that is deleted meanwhile is in one of the two lists.
         let defined = self.list_readable(owner).await?;
         let mut names = BTreeSet::from_iter(defined.iter().map(|current| current.workflow.name.clone()));

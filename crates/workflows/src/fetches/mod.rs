@@ -3,7 +3,7 @@
 
 mod pauses;
 mod request;
-mod slots;
+pub mod slots;
 
 use std::sync::{Arc, Mutex, PoisonError};
 

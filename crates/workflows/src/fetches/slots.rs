@@ -18,20 +18,20 @@ const MAX_PER_NODE: u32 = 512;
 const MAX_WAIT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Default)]
-pub(super) struct Slots(Arc<Mutex<BTreeMap<Target, Load>>>);
+pub struct Slots(Arc<Mutex<BTreeMap<Target, Load>>>);
 
 /// The requests that wait for each other. Most tenants have one host, so that alone would let a campaign hold them all.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Target {
-    tenant: String,
-    environment: String,
-    workflow: String,
-    host: String,
-    is_bulk: bool,
+pub struct Target {
+    pub tenant: String,
+    pub environment: String,
+    pub workflow: String,
+    pub host: String,
+    pub is_bulk: bool,
 }
 
 impl Target {
-    pub fn new(run: &ActiveRun, host: &str) -> Self {
+    pub(super) fn new(run: &ActiveRun, host: &str) -> Self {
         let trigger = &run.trigger.state;
         Self {
             tenant: trigger.tenant.clone(),
@@ -53,7 +53,7 @@ struct Load {
 }
 
 /// Dropping it frees the slot.
-pub(super) struct Slot {
+pub struct Slot {
     slots: Slots,
     target: Target,
     started_at: UnixMs,
@@ -99,40 +99,5 @@ impl Drop for Slot {
         if let Some(load) = self.slots.lock().get_mut(&self.target) {
             load.active -= 1;
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn campaigns_leave_room_for_small_triggers_on_the_same_host() {
-        let slots = Slots::default();
-        let held = [("a", true), ("b", true), ("c", true), ("d", true), ("a", false)].map(|(workflow, is_bulk)| {
-            let target = Target { workflow: workflow.into(), is_bulk, ..Target::default() };
-            Vec::from_iter((0..20).filter_map(|_| slots.acquire(target.clone(), UnixMs(0)).ok()))
-        });
-        assert_eq!(held.map(|taken| taken.len()), [16, 16, 16, 0, 16]);
-    }
-
-    #[test]
-    fn tenants_with_many_slow_hosts_leave_room_for_the_others() {
-        let slots = Slots::default();
-        let take_all = |tenant: u8| {
-            let acquire = |host: u8| {
-                slots
-                    .acquire(
-                        Target { tenant: tenant.to_string(), host: host.to_string(), ..Target::default() },
-                        UnixMs(0),
-                    )
-                    .ok()
-            };
-            Vec::from_iter((0..70).filter_map(acquire))
-        };
-        let held = Vec::from_iter((0..10).map(take_all));
-        assert_eq!(Vec::from_iter(held.iter().map(Vec::len)), [64, 64, 64, 64, 64, 64, 64, 64, 1, 1]);
-        drop(held);
-        assert_eq!(take_all(9).len(), 64);
     }
 }

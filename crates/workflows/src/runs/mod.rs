@@ -20,5 +20,6 @@ pub(crate) mod views;
 pub use dead_letters::FailedRunOutcome;
 pub use encoding::trigger_counter_shares;
 pub use erasure::Erasure;
+pub use record::Run;
 pub use selection::{RemainingRuns, RunFilter, RunPosition, RunSelection};
 pub use views::{RunView, Runs, StepCounts};

@@ -38,7 +38,7 @@ pub(crate) fn count_open_runs(counters: &BTreeMap<String, i64>) -> u64 {
 /// One recipient's execution of a workflow. When a batch closes, a continuation run is created, which "continues the
 /// batch": it executes the steps after the batch step once, for all of the batch's items.
 #[derive(Clone)]
-pub(crate) struct Run {
+pub struct Run {
     /// For a run that continues a batch, the trigger of its last item.
     pub trigger: TriggerId,
     pub recipient: String,
@@ -57,7 +57,7 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    pub fn start(trigger: &Trigger, recipient: String, now: UnixMs) -> Tracked<Self> {
+    pub(crate) fn start(trigger: &Trigger, recipient: String, now: UnixMs) -> Tracked<Self> {
         let key = RunId::new(trigger.id, &recipient).0;
         let run = Self {
             trigger: trigger.id,

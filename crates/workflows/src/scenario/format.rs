@@ -32,7 +32,7 @@ pub struct Scenario {
     pub(super) fetch: BTreeMap<String, FetchResult>,
     /// The events in chronological order, each with its time and its 1-based position in the file.
     pub(super) events: Vec<(UnixMs, usize, Event)>,
-    pub(super) expected: Option<Vec<(UnixMs, ExpectedMessage)>>,
+    pub expected: Option<Vec<(UnixMs, ExpectedMessage)>>,
 }
 
 #[derive(Deserialize)]
@@ -222,7 +222,7 @@ pub(super) struct Subscription {
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ExpectedMessage {
+pub struct ExpectedMessage {
     at: Option<String>,
     pub recipient: String,
     pub step: String,

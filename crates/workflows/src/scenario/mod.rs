@@ -4,8 +4,6 @@
 mod format;
 mod player;
 mod report;
-#[cfg(test)]
-mod tests;
 
 pub use format::{MAX_SCENARIO_BYTES, Scenario};
 pub use player::{PlayError, play, play_sandboxed};

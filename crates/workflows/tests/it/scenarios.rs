@@ -1,12 +1,13 @@
+//! Scenarios, which play a workflow without a store.
+
 use std::path::{Path, PathBuf};
 
 use belfry_domain::workflow::{RunEnd, Workflow, explain_run};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_templates::TemplateCatalog;
+use belfry_workflows::definitions::{WorkflowFolder, parse_workflow, read_document};
+use belfry_workflows::scenario::{MAX_SCENARIO_BYTES, PlayedMessage, Report, Scenario, play};
 use serde_json::{Value, json};
-
-use super::*;
-use crate::definitions::{WorkflowFolder, parse_workflow, read_document};
 
 fn examples_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples")

@@ -1,10 +1,20 @@
+//! Parsing, storage and versions of workflow definitions.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::crypto::vault::Vault;
+use belfry_core::document_cache::MAX_STALENESS;
+use belfry_core::ports::deliveries::Owner;
+use belfry_domain::workflow::Workflow;
+use belfry_domain::{ChannelKind, Class};
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
+use belfry_workflows::definitions::{
+    Definitions, DeleteResult, MAX_WORKFLOWS, SaveResult, WorkflowFolder, parse_workflow, toml_to_json,
+};
 use serde_json::json;
-
-use super::*;
 
 const COMMENT_TOML: &str = r#"
 class = "transactional"
@@ -23,7 +33,7 @@ fn workflow(name: &str, template: &str) -> Workflow {
     parse_workflow(name, &json!({"class": "transactional", "steps": steps})).unwrap()
 }
 
-fn folder_with(files: &[(&str, &str)]) -> std::result::Result<WorkflowFolder, Vec<String>> {
+fn folder_with(files: &[(&str, &str)]) -> Result<WorkflowFolder, Vec<String>> {
     let dir = tempfile::tempdir().unwrap();
     for (name, text) in files {
         std::fs::write(dir.path().join(name), text).unwrap();
