@@ -9,7 +9,7 @@ use crate::config::{ConfigWarning, HttpConfig};
 const OTHER_FILES: usize = 2_048;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct SocketBudget {
+pub struct SocketBudget {
     pub connections: usize,
     pub spare_connections: usize,
     pub streams: usize,
@@ -46,12 +46,12 @@ impl SocketBudget {
         }
     }
 
-    const fn needed_files(self) -> usize {
+    pub const fn needed_files(self) -> usize {
         self.connections + self.spare_connections + self.streams + OTHER_FILES
     }
 
     /// If both cannot have what they ask for, streams and other connections may each take half.
-    fn within(self, file_limit: usize) -> Self {
+    pub fn within(self, file_limit: usize) -> Self {
         let spare_connections = self.spare_connections.min(file_limit / 8);
         let available = file_limit - OTHER_FILES.min(file_limit / 4) - spare_connections;
         let connections = self.connections.min(available - self.streams.min(available / 2));
@@ -66,17 +66,4 @@ fn raise_file_limit(needed: usize) -> usize {
     let target = maximum.unwrap_or(u64::MAX).min(needed as u64);
     let is_raised = target > current && setrlimit(Resource::Nofile, Rlimit { current: Some(target), maximum }).is_ok();
     usize::try_from(if is_raised { target } else { current }).unwrap_or(usize::MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_budget_fits_the_file_limit() {
-        let wanted = SocketBudget { connections: 1_024, spare_connections: 256, streams: 10_000 };
-        assert_eq!([wanted.within(wanted.needed_files()), wanted.within(usize::MAX)], [wanted; 2]);
-        assert_eq!(wanted.within(4_096), SocketBudget { streams: 1_792, ..wanted });
-        assert_eq!(wanted.within(1_024), SocketBudget { connections: 320, spare_connections: 128, streams: 320 });
-    }
 }

@@ -23,7 +23,7 @@ use crate::config::Config;
 
 /// Forwards store health events to telemetry and tracks why startup is waiting. Each reason is logged only once a
 /// minute, because the connection is retried every second.
-pub(super) struct StartupMonitor {
+pub struct StartupMonitor {
     recorder: Arc<Recorder>,
     clock: Arc<dyn Clock>,
     current_wait: Mutex<Option<StoreWait>>,
@@ -35,12 +35,12 @@ impl StartupMonitor {
         Self { recorder, clock, current_wait: Mutex::default(), log_throttle: Mutex::default() }
     }
 
-    fn store_wait(&self) -> Option<StoreWait> {
+    pub fn store_wait(&self) -> Option<StoreWait> {
         self.current_wait.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Records the reason for waiting. Returns whether it should be logged.
-    fn record_wait(&self, reason: &str) -> bool {
+    pub fn record_wait(&self, reason: &str) -> bool {
         let mut current_wait = self.current_wait.lock().unwrap_or_else(PoisonError::into_inner);
         let since = current_wait.as_ref().map_or_else(|| self.clock.now(), |wait| wait.since);
         *current_wait = Some(StoreWait { reason: reason.to_owned(), since });
@@ -143,28 +143,5 @@ impl Frontend {
         } else {
             belfry_api::ops_router(deps)
         });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use belfry_core::system::SystemClock;
-    use belfry_telemetry::LabelNames;
-
-    #[test]
-    fn a_wait_is_logged_once_per_reason() {
-        let recorder = Arc::new(Recorder::new(LabelNames::new([], []), Arc::new(SystemClock)));
-        let monitor = StartupMonitor::new(recorder, Arc::new(SystemClock));
-        let should_log_results: Vec<bool> =
-            ["cut", "cut", "late", "late", "cut"].map(|reason| monitor.record_wait(reason)).into();
-        assert_eq!(should_log_results, [true, false, true, false, false]);
-        let since = monitor.store_wait().unwrap().since;
-        monitor.record_wait("another");
-        assert_eq!(
-            monitor.store_wait().unwrap(),
-            StoreWait { reason: "another".into(), since },
-            "the wait's start time is unchanged by a new reason"
-        );
     }
 }

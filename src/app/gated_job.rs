@@ -20,7 +20,7 @@ pub(super) async fn run_behind_gate<F: Future<Output = ()>>(
     run_while_open(is_open, || context.sleep(GATE_POLL_INTERVAL), || job(context.clone())).await;
 }
 
-async fn run_while_open<Pause: Future<Output = ()>, Job: Future<Output = ()>>(
+pub async fn run_while_open<Pause: Future<Output = ()>, Job: Future<Output = ()>>(
     is_open: impl Fn() -> bool,
     pause: impl Fn() -> Pause,
     job: impl Fn() -> Job,
@@ -35,41 +35,5 @@ async fn run_while_open<Pause: Future<Output = ()>, Job: Future<Output = ()>>(
             () = poll_fn(|_| if is_open() { Poll::Pending } else { Poll::Ready(()) }) => {}
             () = job() => return,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::cell::{Cell, RefCell};
-    use std::pin::pin;
-
-    use futures::FutureExt as _;
-
-    use super::*;
-
-    async fn wait_for_next_poll() {
-        futures::pending!();
-    }
-
-    #[test]
-    fn a_job_runs_only_while_the_gate_is_open_and_starts_again_after_it_has_closed() {
-        let is_open = Cell::new(false);
-        let steps = RefCell::new(Vec::new());
-        let job = || async {
-            steps.borrow_mut().push("read");
-            wait_for_next_poll().await;
-            steps.borrow_mut().push("write");
-        };
-        let mut run = pin!(run_while_open(|| is_open.get(), wait_for_next_poll, job));
-        let mut poll_with_gate = |open: bool| {
-            is_open.set(open);
-            let has_ended = run.as_mut().now_or_never().is_some();
-            (steps.take(), has_ended)
-        };
-        assert_eq!(poll_with_gate(false), (vec![], false));
-        assert_eq!(poll_with_gate(true), (vec!["read"], false));
-        assert_eq!(poll_with_gate(false), (vec![], false));
-        assert_eq!(poll_with_gate(true), (vec!["read"], false));
-        assert_eq!(poll_with_gate(true), (vec!["write"], true));
     }
 }

@@ -19,16 +19,16 @@ use crate::config::{Config, ConfigErrors, ConfigSources, FROM_ENV_VAR};
 mod alerts;
 mod check_config;
 mod client_config;
-mod demo;
-mod doctor;
-mod drill;
+pub mod demo;
+pub mod doctor;
+pub mod drill;
 mod errors;
 mod init;
 mod keys;
 mod reconcile;
 mod restored;
 mod routes;
-mod serve;
+pub mod serve;
 mod store;
 mod store_access;
 mod systemd;
@@ -38,7 +38,7 @@ mod version;
 /// Notification delivery: one intent, one effect, however often a request is duplicated
 #[derive(Parser)]
 #[command(name = "belfry", version, after_help = AFTER_HELP)]
-struct Cli {
+pub struct Cli {
     /// Configuration file, merged over the embedded defaults
     #[arg(long, global = true, env = "BELFRY_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
@@ -286,6 +286,3 @@ fn run(context: &ServerContext, command: Command) -> anyhow::Result<Exit> {
         Command::Demo(args) => build_runtime()?.block_on(demo::run(context, &args)),
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -43,7 +43,7 @@ pub struct ServeArgs {
     paused: bool,
 }
 
-pub async fn run(context: &ServerContext, args: &ServeArgs) -> anyhow::Result<Exit> {
+pub(super) async fn run(context: &ServerContext, args: &ServeArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     start_logging(&config.log, should_colour_stderr())?;
     // Install the handlers before announcing anything, so that an early signal is not missed.
@@ -233,19 +233,19 @@ async fn print_startup_info(
 }
 
 /// The information printed at startup.
-struct StartupInfo<'a> {
-    url: &'a str,
+pub struct StartupInfo<'a> {
+    pub url: &'a str,
     /// Whether this start created the first API key.
-    is_first_start: bool,
+    pub is_first_start: bool,
     /// The first API key, if it may be shown.
-    key: Option<&'a str>,
+    pub key: Option<&'a str>,
     /// Token for creating the dashboard's first admin.
-    setup_token: Option<String>,
+    pub setup_token: Option<String>,
     /// The file containing the first API key, if any.
-    key_file: Option<String>,
+    pub key_file: Option<String>,
     /// Whether a bootstrap key is set in the environment.
-    has_bootstrap_key: bool,
-    roles: Roles,
+    pub has_bootstrap_key: bool,
+    pub roles: Roles,
 }
 
 impl StartupInfo<'_> {
@@ -265,7 +265,7 @@ impl StartupInfo<'_> {
         })
     }
 
-    fn format_banner(&self, output: &OutputStyle) -> String {
+    pub fn format_banner(&self, output: &OutputStyle) -> String {
         let url = self.url;
         let bold = |text: &str| output.paint(Colour::Bold, text);
         let headline = match self.roles.has_all() {
@@ -312,36 +312,4 @@ fn curl_example(url: &str, bearer: &str) -> String {
          -d '{{\"class\":\"transactional\",\"to\":{{\"email\":\"ada@example.com\"}},\
          \"content\":{{\"subject\":\"Hello\",\"text\":\"It works.\"}}}}'"
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const PLAIN_OUTPUT: OutputStyle = OutputStyle { format: Format::Table, colour: false, width: None };
-
-    #[test]
-    fn curl_example_contains_the_key_or_its_location() {
-        let url = "http://127.0.0.1:8090";
-        let render = |key, is_first_start, key_file: Option<&str>, has_bootstrap_key| {
-            let key_file = key_file.map(str::to_owned);
-            StartupInfo { url, is_first_start, key, setup_token: None, key_file, has_bootstrap_key, roles: Roles::ALL }
-                .format_banner(&PLAIN_OUTPUT)
-        };
-        let with_printed_key = render(Some("blf_live_x"), true, Some(".belfry/api-key"), false);
-        assert!(
-            with_printed_key.contains("Bearer blf_live_x\"") && with_printed_key.contains(".belfry/api-key"),
-            "{with_printed_key}"
-        );
-        for is_first_start in [true, false] {
-            let with_saved_key = render(None, is_first_start, Some(".belfry/api-key"), false);
-            assert!(
-                with_saved_key.contains("Bearer $(cat .belfry/api-key)\"") && !with_saved_key.contains("blf_"),
-                "{with_saved_key}"
-            );
-        }
-        let with_bootstrap_key = render(None, false, None, true);
-        assert!(with_bootstrap_key.contains("Bearer $BELFRY_BOOTSTRAP_KEY\""), "{with_bootstrap_key}");
-        assert!(render(None, false, None, false).contains("with your key in BELFRY_API_KEY"));
-    }
 }

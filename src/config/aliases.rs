@@ -8,7 +8,7 @@ use figment::value::{Dict, Value};
 use super::problem::{ConfigProblem, Origin};
 
 /// A key that has both a legacy and a current name.
-pub(super) struct Alias {
+pub struct Alias {
     /// The dotted path of the table that contains the key, using current names. `*` matches any name.
     pub table_pattern: &'static str,
     pub legacy_name: &'static str,
@@ -21,7 +21,7 @@ const fn alias(table: &'static str, legacy: &'static str, current: &'static str)
     Alias { table_pattern: table, legacy_name: legacy, current_name: current, value_aliases: &[] }
 }
 
-pub(super) const ALIASES: &[Alias] = &[
+pub const ALIASES: &[Alias] = &[
     alias("", "doors", "integrations"),
     alias("", "remember", "retention"),
     alias("alerts", "every", "interval"),
@@ -85,7 +85,7 @@ fn translate_key(key: &str, choose_name: fn(&Alias) -> &'static str) -> String {
 }
 
 /// Returns the dotted `key` in current names.
-pub(super) fn current_key(key: &str) -> String {
+pub fn current_key(key: &str) -> String {
     translate_key(key, |alias| alias.current_name)
 }
 

@@ -52,11 +52,11 @@ pub mod stored;
 pub mod timestamp;
 mod unused;
 mod url_passwords;
-mod variables;
+pub mod variables;
 mod warnings;
 
 pub use alerts::{AlertTarget, AlertsConfig, MaxQueueAges};
-pub use aliases::{legacy_key, legacy_value};
+pub use aliases::{ALIASES, Alias, current_key, legacy_key, legacy_value};
 pub use belfry_core::text::suggestions::closest_match;
 pub use belfry_telemetry::config::{LogConfig, LogFormat};
 pub use belfry_telemetry::traces::config::TracesConfig;
@@ -64,7 +64,7 @@ pub use caps::{CapConfig, CapDimensionConfig};
 pub use class::{ClassConfig, DefaultsConfig, DeliveryGuarantee, QuietHoursConfig, RetryConfig};
 pub use events::{SinkConfig, SourceConfig};
 pub use history::HistoryConfig;
-pub use integrations::{IntegrationsConfig, SmtpIntegrationConfig};
+pub use integrations::{IntegrationsConfig, SmtpIntegrationConfig, TargetConfig};
 pub use layers::{ConfigSources, DEFAULTS, ENV_PREFIX};
 pub use maintenance::{ArchiveConfig, ReconcileConfig};
 pub use oidc::OidcConfig;
@@ -80,14 +80,14 @@ pub use sections::{
     TemplatesConfig, WarmUpConfig, WorkflowsConfig,
 };
 pub use senders::SenderConfig;
-pub use show::EffectiveSetting;
+pub use show::{EffectiveSetting, SettingValue};
 pub use unused::CONVENTIONAL_CONFIG_FILE;
 pub use warnings::ConfigWarning;
 
 /// The environment variable that supplies the first admin API key.
 pub const BOOTSTRAP_KEY_ENV_VAR: &str = "BELFRY_BOOTSTRAP_KEY";
 
-const SECTIONS: &[&str] = &[
+pub const SECTIONS: &[&str] = &[
     "http",
     "store",
     "engine",
@@ -469,6 +469,3 @@ fn read_named_sections<T>(
         .filter_map(|name| Some((name.clone(), read_section(reader, &format!("{section}.{name}"))?)))
         .collect()
 }
-
-#[cfg(test)]
-mod tests;

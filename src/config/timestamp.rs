@@ -49,24 +49,3 @@ impl Visitor<'_> for ConfigTimeVisitor {
         parse_time(text).map(ConfigTime).ok_or_else(|| E::custom(FORMAT_MESSAGE))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn dates_and_timestamps_are_parsed() {
-        for (text, expected) in [
-            ("2026-12-01", Some(1_796_083_200_000)),
-            ("2026-12-01T08:00:00+01:00", Some(1_796_108_400_000)),
-            ("2026-12-01T07:00:00Z", Some(1_796_108_400_000)),
-            ("2026-12-01T07:00:00", None),
-            ("2026-02-30", None),
-            ("20261201", None),
-            ("tomorrow", None),
-            ("", None),
-        ] {
-            assert_eq!(parse_time(text), expected.map(UnixMs), "{text}");
-        }
-    }
-}

@@ -22,7 +22,7 @@ const KNOWN_VARIABLES: [&str; 8] = [
 const KUBERNETES_SERVICE_SUFFIXES: [&str; 3] = ["SERVICE_HOST", "SERVICE_PORT", "PORT"];
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum VariableKind {
+pub enum VariableKind {
     /// Belongs to other software, or is read elsewhere in Belfry.
     Ignored,
     /// Nothing reads the variable, which may be intentional.
@@ -32,7 +32,7 @@ pub(super) enum VariableKind {
 }
 
 /// Classifies a variable that does not start with [`ENV_PREFIX`].
-pub(super) fn classify_variable(name: &str) -> VariableKind {
+pub fn classify_variable(name: &str) -> VariableKind {
     let Some(short_name) = name.strip_prefix(VARIABLE_PREFIX).filter(|short_name| !short_name.is_empty()) else {
         return VariableKind::Ignored;
     };
@@ -57,36 +57,5 @@ pub(super) fn classify_variable(name: &str) -> VariableKind {
     match closest_match(short_name, known_short_names.iter().map(String::as_str)) {
         Some(suggestion) => mistyped_with_suggestion(format!("{VARIABLE_PREFIX}{}", suggestion.to_uppercase())),
         None => VariableKind::Unknown,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn mistyped_variables_are_distinguished_from_unrelated_ones() {
-        for (name, suggestion) in [
-            ("BELFRY_HTTP__LISTEN", "BELFRY__HTTP__LISTEN"),
-            ("BELFRY_HTTP_LISTEN", "BELFRY__HTTP__LISTEN"),
-            ("BELFRY_LOG_FORMAT", "BELFRY__LOG__FORMAT"),
-            ("BELFRY_RETENTION_RECORD", "BELFRY__RETENTION__RECORD"),
-            ("BELFRY_REMEMBER_RECORD", "BELFRY__REMEMBER__RECORD"),
-            ("BELFRY_APIKEY", "BELFRY_API_KEY"),
-            ("BELFRY_SERVR", "BELFRY_SERVER"),
-            ("BELFRY_BOOTSTRAPKEY", "BELFRY_BOOTSTRAP_KEY"),
-        ] {
-            assert_eq!(
-                classify_variable(name),
-                VariableKind::Mistyped(format!("unknown variable; did you mean {suggestion}?")),
-                "{name}"
-            );
-        }
-        for name in ["BELFRY_SERVER", "BELFRY_SERVICE_PORT_HTTP", "BELFRY_PORT_8090_TCP_ADDR", "PATH", "BELFRY_"] {
-            assert_eq!(classify_variable(name), VariableKind::Ignored, "{name}");
-        }
-        for name in ["BELFRY_KEY", "BELFRY_TEST_VENV", "BELFRY_HOME"] {
-            assert_eq!(classify_variable(name), VariableKind::Unknown, "{name}");
-        }
     }
 }

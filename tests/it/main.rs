@@ -3,10 +3,12 @@
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests fail by panicking and use the real clock")]
 
 mod admission;
+mod app;
 mod brands;
 mod chat;
 mod cli;
 mod clients;
+mod config;
 mod dashboard;
 mod destinations;
 mod doc_examples;

@@ -22,7 +22,7 @@ const SERVER_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_DATAGRAM_BYTES: usize = 4096;
 
 #[derive(Debug, thiserror::Error)]
-enum ServerError {
+pub enum ServerError {
     #[error("cannot be reached: {0}")]
     Unreachable(#[from] io::Error),
     #[error("did not answer within {} seconds", SERVER_TIMEOUT.as_secs())]
@@ -46,7 +46,7 @@ pub(super) async fn system_servers() -> Vec<SocketAddr> {
     parse_resolv_conf(&tokio::fs::read_to_string(RESOLV_CONF).await.unwrap_or_default())
 }
 
-fn parse_resolv_conf(text: &str) -> Vec<SocketAddr> {
+pub fn parse_resolv_conf(text: &str) -> Vec<SocketAddr> {
     let to_server = |line: &str| {
         let address: IpAddr = line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok()?;
         Some(SocketAddr::new(address, DNS_PORT))
@@ -98,14 +98,14 @@ async fn exchange_over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u
     Ok(response)
 }
 
-fn encode_query(id: u16, name: &str) -> Option<Vec<u8>> {
+pub fn encode_query(id: u16, name: &str) -> Option<Vec<u8>> {
     let mut query = Packet::new_query(id);
     query.set_flags(PacketFlag::RECURSION_DESIRED);
     query.questions.push(Question::new(Name::new(name).ok()?, TYPE::TXT.into(), CLASS::IN.into(), false));
     query.build_bytes_vec().ok()
 }
 
-fn parse_response(query: &[u8], response: &[u8]) -> Result<Vec<String>, ServerError> {
+pub fn parse_response(query: &[u8], response: &[u8]) -> Result<Vec<String>, ServerError> {
     let query = Packet::parse(query)?;
     // The header is read first, because a truncated response may end in the middle of a record.
     if header_buffer::id(response)? != query.id() || !header_buffer::has_flags(response, PacketFlag::RESPONSE)? {
@@ -142,57 +142,4 @@ fn text_of(data: RData<'_>) -> Option<String> {
     let RData::TXT(strings) = data else { return None };
     let bytes = String::try_from(strings).map_or_else(FromUtf8Error::into_bytes, String::into_bytes);
     Some(String::from_utf8_lossy(&bytes).replace(char::is_control, " "))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const QUERY: &[u8] = b"\x12\x34\x01\x00\0\x01\0\0\0\0\0\0\x01a\x07example\0\0\x10\0\x01";
-    /// A CNAME to `b.example`, and its TXT record in two strings.
-    const RESPONSE: &[u8] = b"\x12\x34\x81\x80\0\x01\0\x02\0\0\0\0\x01A\x07example\0\0\x10\0\x01\
-        \xc0\x0c\0\x05\0\x01\0\0\0\x3c\0\x04\x01b\xc0\x0e\
-        \x01b\xc0\x0e\0\x10\0\x01\0\0\0\x3c\0\x09\x04one\x1b\x03two";
-
-    #[test]
-    fn only_a_valid_name_is_encoded() {
-        assert_eq!(encode_query(0x1234, "a.example").unwrap(), QUERY);
-        for name in ["a".repeat(64), "a.".repeat(130) + "a"] {
-            assert_eq!(encode_query(1, &name), None, "{name}");
-        }
-    }
-
-    #[test]
-    fn a_record_is_read_behind_a_cname() {
-        assert_eq!(parse_response(QUERY, RESPONSE).unwrap(), ["one two"]);
-    }
-
-    #[test]
-    fn a_cut_or_unrelated_response_is_an_error_and_no_damage_panics() {
-        // The id, and the question's first label.
-        let identifying_bytes = [0, 1, 13];
-        for index in 0..RESPONSE.len() {
-            assert!(parse_response(QUERY, &RESPONSE[..index]).is_err(), "cut at {index}");
-            for byte in [0, 0x3f, 0xc0, 0xff] {
-                let mut damaged = RESPONSE.to_vec();
-                damaged[index] = byte;
-                let result = parse_response(QUERY, &damaged);
-                assert!(result.is_err() || !identifying_bytes.contains(&index), "{byte} at {index}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_referral_does_not_mean_that_the_record_is_missing() {
-        let mut referral = QUERY.to_vec();
-        referral[2] = 0x81;
-        assert!(matches!(parse_response(QUERY, &referral), Err(ServerError::NotRecursive)));
-    }
-
-    #[test]
-    fn the_name_servers_are_read_from_resolv_conf() {
-        let text = "# nameserver 192.0.2.9\nsearch example.com\nnameserver\t192.0.2.1 # first\nnameserver ::1\n";
-        let servers = Vec::from_iter(parse_resolv_conf(text).iter().map(SocketAddr::to_string));
-        assert_eq!(servers, ["192.0.2.1:53", "[::1]:53"]);
-    }
 }

@@ -1,7 +1,7 @@
 //! Serves the settings endpoints from the node's configuration.
 
-mod dns;
-mod sender_check;
+pub mod dns;
+pub mod sender_check;
 
 use std::net::IpAddr;
 use std::time::Duration;

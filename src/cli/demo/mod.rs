@@ -18,7 +18,7 @@ use crate::config::{Config, ConfigSources, LogConfig, LogFormat};
 use intent::DemoIntent;
 use scenarios::{DemoClient, DuplicateCounts, DuplicateScenario};
 
-mod intent;
+pub mod intent;
 mod scenarios;
 
 /// The built-in templates that the demo sends, besides those in the folder. Limited to four so that the results table
@@ -35,7 +35,7 @@ pub struct DemoArgs {
     port: u16,
 }
 
-pub async fn run(context: &ServerContext, args: &DemoArgs) -> anyhow::Result<Exit> {
+pub(super) async fn run(context: &ServerContext, args: &DemoArgs) -> anyhow::Result<Exit> {
     let templates_config = context.load_config()?.templates;
     // Use only the embedded defaults: the demo must never reach a real mail server.
     let mut config = Config::load(&ConfigSources::default())?;

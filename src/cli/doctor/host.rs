@@ -88,7 +88,7 @@ pub(super) fn check_disk(config: &Config) -> CheckResult {
 }
 
 /// Formats a byte count, such as `27.3 GiB`.
-pub(super) fn format_size(bytes: u64) -> String {
+pub fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     let mut unit_index = 0;
     // Count in tenths, so that integer arithmetic avoids floating-point error.
@@ -112,18 +112,4 @@ pub(super) fn check_clock() -> CheckResult {
     let message =
         format!("the system time is {timestamp}; checked only that it is not before 2026, not against a time server");
     CheckResult::new("clock", CheckVerdict::Good, message)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_are_human_readable() {
-        for (bytes, expected) in
-            [(0, "0.0 KiB"), (1536, "1.5 KiB"), (73_263_603_712, "68.2 GiB"), (1 << 50, "1024.0 TiB")]
-        {
-            assert_eq!(format_size(bytes), expected);
-        }
-    }
 }

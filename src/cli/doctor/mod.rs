@@ -13,9 +13,9 @@ use crate::config::{Config, StoreKind};
 
 mod encryption;
 mod history;
-mod host;
-mod memory;
-mod record_load;
+pub mod host;
+pub mod memory;
+pub mod record_load;
 mod server;
 mod settings;
 mod slack;
@@ -27,7 +27,7 @@ const RESTORE_HOLD_MESSAGE: &str = "deliveries that were due before the store wa
      `belfry restored`";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CheckVerdict {
+pub enum CheckVerdict {
     Good,
     /// Informational; no action needed.
     Note,
@@ -45,10 +45,10 @@ impl CheckVerdict {
     }
 }
 
-struct CheckResult {
+pub struct CheckResult {
     name: String,
-    verdict: CheckVerdict,
-    message: String,
+    pub verdict: CheckVerdict,
+    pub message: String,
 }
 
 impl CheckResult {
@@ -64,7 +64,7 @@ impl CheckResult {
     }
 }
 
-pub async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
+pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     let open_result = open_store(&config).await;
     let settings::CheckedSettings { mut config, warnings, checks: stored_checks } =

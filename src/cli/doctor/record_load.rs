@@ -23,13 +23,13 @@ struct Flow {
 }
 
 #[derive(Default)]
-pub(super) struct RecordLoad {
+pub struct RecordLoad {
     flows: Vec<Flow>,
     is_in_postgres: bool,
 }
 
 impl RecordLoad {
-    pub(super) fn new(config: &Config, rates: &AcceptRates, lifetime: Duration) -> Self {
+    pub fn new(config: &Config, rates: &AcceptRates, lifetime: Duration) -> Self {
         let mut flows = vec![
             Flow { name: "workflow triggers", per_second: rates.workflow_triggers, bytes: BYTES_PER_TRIGGER, lifetime },
             Flow { name: "runs", per_second: rates.workflow_runs, bytes: BYTES_PER_RUN, lifetime },

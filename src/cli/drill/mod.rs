@@ -23,7 +23,7 @@ use environment::TempDrillEnvironment;
 use table::DrillTable;
 
 mod environment;
-mod table;
+pub mod table;
 mod temp_redis;
 
 /// Maximum wait for the current scenario after a signal.
@@ -59,7 +59,7 @@ enum DrillStoreKind {
     Sqlite,
 }
 
-pub async fn run(context: &ServerContext, args: &DrillArgs) -> anyhow::Result<Exit> {
+pub(super) async fn run(context: &ServerContext, args: &DrillArgs) -> anyhow::Result<Exit> {
     start_logging(&LogConfig { format: LogFormat::Pretty, level: "error".into() }, should_colour_stderr())?;
     let seed = args.seed.unwrap_or_else(|| SystemRng.next_u64() >> 32);
     // Install the handler before creating anything, so that an early signal is not missed.

@@ -171,7 +171,7 @@ pub(super) fn get<'v>(values: &'v Values, key: &str) -> Option<&'v Value> {
 }
 
 /// Sets a dotted key, and creates the tables above it.
-pub(super) fn insert(values: &mut Values, key: &str, value: Value) {
+pub fn insert(values: &mut Values, key: &str, value: Value) {
     match key.split_once('.') {
         Some((name, rest)) => {
             if let Value::Object(table) = values.entry(name).or_insert_with(|| Values::new().into()) {

@@ -2,7 +2,7 @@
 
 mod change;
 mod forms;
-mod keys;
+pub mod keys;
 mod origins;
 mod view;
 
@@ -133,7 +133,7 @@ impl Config {
 
     /// Reads and validates `entries` on top of this configuration. It reads no file again, so an edit that has not been
     /// reloaded stays without effect.
-    fn add_entries(&self, entries: &[Entry]) -> Result<Self, ConfigErrors> {
+    pub fn add_entries(&self, entries: &[Entry]) -> Result<Self, ConfigErrors> {
         let mut problems: Vec<ConfigProblem> = entries.iter().flat_map(storable_problems).collect();
         if !problems.is_empty() {
             return Err(ConfigErrors { problems });
@@ -313,8 +313,3 @@ fn to_tree(entries: &[Entry]) -> Dict {
     // JSON always converts.
     Value::serialize(sections).ok().and_then(Value::into_dict).unwrap_or_default()
 }
-
-#[cfg(test)]
-mod suggestion_tests;
-#[cfg(test)]
-mod tests;

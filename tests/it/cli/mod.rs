@@ -31,6 +31,7 @@ mod systemd;
 mod terminal;
 mod topics;
 mod transport;
+mod unit;
 mod usage;
 mod vapid;
 mod workflows;

@@ -1,11 +1,15 @@
+//! Validation of stored settings, and how they combine with the file.
+
 use std::collections::BTreeSet;
 
-use belfry_api::settings::ChangeError;
+use belfry::config::stored::forms;
+use belfry::config::{Config, ConfigSources, DEFAULTS, PROVIDER_KINDS, reference};
+use belfry_admin::settings::StoredSettings;
 use belfry_api::settings::views::FieldType;
+use belfry_api::settings::{ChangeError, EntryKey};
+use belfry_core::policy::held::HeldMessages;
+use belfry_domain::ChannelKind;
 use serde_json::{Value, json};
-
-use super::*;
-use crate::config::{ConfigSources, PROVIDER_KINDS};
 
 struct Installation {
     file_config: Config,
@@ -251,7 +255,7 @@ fn the_forms_have_every_documented_key_but_those_for_the_file_only() {
     let forms = forms(PROVIDER_KINDS);
     assert_eq!(forms.len(), PROVIDER_KINDS.len() + 6);
     let mut missing_keys = BTreeSet::new();
-    for section in super::super::reference::parse(super::super::DEFAULTS) {
+    for section in reference::parse(DEFAULTS) {
         let Some(name) = section.name.strip_prefix("providers.") else { continue };
         let prefix = name.split_once('.').map(|(_, table)| format!("{table}.")).unwrap_or_default();
         let keys = section.keys.iter().map(|key| format!("{prefix}{}", key.name.trim_end_matches("_file")));

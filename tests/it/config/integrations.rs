@@ -1,7 +1,7 @@
+use belfry::config::{IntegrationsConfig, SmtpIntegrationConfig, TargetConfig};
 use belfry_core::policy::regions::Regions;
 
 use super::{keys_at, secret_keys, serde_keys, uncommented_defaults};
-use crate::config::integrations::{IntegrationsConfig, SmtpIntegrationConfig, TargetConfig};
 
 #[test]
 fn defaults_file_lists_every_integration_and_region_key() {

@@ -1,6 +1,5 @@
 //! Legacy key names: each has the same effect as the current name, in a file and in the environment.
 
-use super::super::aliases::{ALIASES, current_key};
 use super::*;
 
 const SMTP_CONFIG: &str = "[providers.p]\nkind = 'smtp'\nurl = 'smtp://127.0.0.1:2525'\nfrom = 'a@b.example'\n";

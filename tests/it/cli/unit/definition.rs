@@ -1,6 +1,7 @@
 //! The command-line definition: its help text and its legacy names.
 
-use super::*;
+use belfry::cli::Cli;
+use clap::{CommandFactory as _, Parser as _};
 
 #[test]
 fn clap_definition_is_valid() {

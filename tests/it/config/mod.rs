@@ -1,8 +1,11 @@
-use std::any::Any;
-use std::collections::BTreeSet;
+//! Loading and validation of the configuration.
 
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
+
+use belfry::config::*;
 use belfry_core::policy::Route;
-use belfry_domain::{Priority, SendOrder};
+use belfry_domain::{ChannelKind, Priority, SendOrder};
 use belfry_email::smtp::config::{DkimConfig, SmtpConfig, SmtpPoolConfig, SmtpTimeouts};
 use belfry_provider_kit::https;
 use belfry_providers::apns::config::{ApnsConfig, ApnsTimeouts};
@@ -12,9 +15,6 @@ use figment::error::Kind;
 use figment::value::{Dict, Value as FigmentValue};
 use secrecy::ExposeSecret;
 use serde::de::DeserializeOwned;
-
-use super::show::SettingValue;
-use super::*;
 
 fn sources_with_env(pairs: &[(&str, &str)]) -> ConfigSources {
     ConfigSources {
@@ -55,9 +55,14 @@ mod links;
 mod push;
 mod registry;
 mod routes;
+mod secrets;
 mod sms_and_chat;
+mod stored;
+mod suggestions;
+mod timestamp;
 mod unused;
 mod validation;
+mod variables;
 
 #[test]
 fn defaults_alone_are_valid() {
@@ -139,7 +144,7 @@ fn defaults_file_lists_exactly_the_known_keys() {
         ("outbox", serde_keys::<OutboxConfig>()),
         ("log", serde_keys::<LogConfig>()),
         ("channels.email", serde_keys::<ChannelConfig>()),
-        ("senders.acme", serde_keys::<super::SenderConfig>()),
+        ("senders.acme", serde_keys::<SenderConfig>()),
         ("environments.staging", serde_keys::<EnvironmentConfig>()),
         ("caps.codes_per_range", serde_keys::<CapConfig>()),
         ("classes.digest.quiet_hours", serde_keys::<QuietHoursConfig>()),

@@ -2,20 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use belfry::config::stored::{forms, keys};
+use belfry::config::{Config, ConfigSources, PROVIDER_KINDS};
+use belfry_admin::settings::Values;
+use belfry_api::settings::EntryKey;
 use belfry_api::settings::views::{FieldType, SettingField, SettingForm};
 use belfry_providers::web_push::vapid;
 use secrecy::ExposeSecret as _;
 use serde_json::{Value, json};
-
-use super::{EntryKey, Values, forms, keys};
-use crate::config::{Config, ConfigSources, PROVIDER_KINDS};
 
 /// A quoted word after one of these belongs to another field, as in `Required for "ses"`.
 const OTHER_FIELD_MARKERS: [&str; 4] = ["for ", "For ", "With ", "plus "];
 /// The tables in which one key is invalid without the others.
 const COMPLETE_TABLES: [&str; 3] = ["rate_limit.", "idempotency.", "quiet_hours."];
 
-/// The contents of `suggestion_tests.toml`.
+/// The contents of `suggestions.toml`.
 #[derive(serde::Deserialize)]
 struct Fixture {
     /// The configuration file that the examples refer to.
@@ -25,7 +26,7 @@ struct Fixture {
 }
 
 fn load_fixture() -> Fixture {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/config/stored/suggestion_tests.toml");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/config/suggestions.toml");
     let rsa_key = belfry_email::domain_keys::generate_key().unwrap();
     let service_account = json!({
         "type": "service_account", "project_id": "shop-1234", "private_key_id": "1", "private_key": rsa_key,

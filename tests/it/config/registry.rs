@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use async_trait::async_trait;
+use belfry::app::{self, StartOptions};
 use belfry_admin::alerts::AlertChannel;
 use belfry_core::message::OutgoingMessage;
 use belfry_core::ports::provider::{CallContext, Provider};
@@ -11,10 +12,10 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_provider_kit::kind::{BuildContext, BuiltProvider, ProviderKind, SecretLoader};
 use belfry_provider_kit::setting::{ConfigError, config_error, zero_value_errors};
 use belfry_providers::inbox::InboxConfig;
-use serde::Deserialize;
+use secrecy::SecretString;
+use serde::{Deserialize, Serialize};
 
 use super::*;
-use crate::app::{self, StartOptions};
 
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
