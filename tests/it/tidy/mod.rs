@@ -7,6 +7,7 @@ mod exceptions;
 mod feature_cycles;
 mod schema_names;
 mod source;
+mod unit_tests;
 mod unused_files;
 
 use source::SourceFile;
@@ -23,6 +24,7 @@ enum Rule {
     StraySnapshot,
     SystemAccess,
     UnboundedQueue,
+    UnitTestNeverRuns,
 }
 
 /// One violation of a rule.
@@ -93,6 +95,14 @@ fn every_snapshot_belongs_to_a_test() {
     let mut snapshots = source::files(".snap");
     snapshots.extend(source::files(".snap.new"));
     assert_no_findings(&unused_files::find_stray_snapshots(&snapshots, &source::files(".rs")));
+}
+
+#[test]
+fn a_crate_that_builds_no_unit_tests_has_none() {
+    let folders = Vec::from_iter(source::files("Cargo.toml").iter().filter_map(unit_tests::folder_without_unit_tests));
+    assert!(folders.iter().any(|folder| folder == "src"), "the search missed the root crate: {folders:?}");
+    let files = Vec::from_iter(folders.iter().flat_map(|folder| source::files_in(folder, ".rs")));
+    assert_no_findings(&Vec::from_iter(files.iter().flat_map(unit_tests::find_unit_tests)));
 }
 
 /// One test, because reading the files takes most of its time.
