@@ -33,7 +33,7 @@ impl Fixture {
     }
 
     pub fn last_release() -> Self {
-        Self::for_version("0.4.0")
+        Self::for_version("0.5.0")
     }
 
     pub fn fixtures() -> Vec<Self> {
@@ -41,6 +41,11 @@ impl Fixture {
         let all: Vec<Self> = entries.map(|entry| Self { directory: entry.unwrap().path() }).collect();
         assert!(!all.is_empty(), "there are no fixtures");
         all
+    }
+
+    /// The stores of a further scenario, which have their own directory.
+    pub fn part(&self, directory: &str) -> Self {
+        Self { directory: self.directory.join(directory) }
     }
 
     /// The configuration and templates that the stores were recorded with.

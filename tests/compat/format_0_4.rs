@@ -13,6 +13,7 @@ use crate::program::copy_directory;
 use crate::replay::{READ, SEND};
 use crate::wait::wait_for;
 
+const DIRECTORY: &str = "format-0.4";
 const GUEST: &str = "belfry:guest:gus@example.com";
 const REMIND: &str = "POST /v1/workflows/appointment/trigger";
 /// Ann keeps her appointment. After the upgrade, Bob moves his and Cy calls hers off.
@@ -25,23 +26,13 @@ const PERMANENT_PATHS: &str = "settings/providers/api settings/providers/pretend
     preferences/switched preferences/refused workflows/appointment workflows/invite";
 const RUN_PATHS: &str = "recipients/ann/runs recipients/bob/runs recipients/cy/runs";
 
-fn part_of(release: &Fixture) -> Fixture {
-    Fixture { directory: release.directory.join("format-0.4") }
-}
-
-fn recorded_fixtures() -> Vec<Fixture> {
-    let fixtures: Vec<_> = Fixture::fixtures().iter().map(part_of).filter(|part| part.directory.exists()).collect();
-    assert!(!fixtures.is_empty());
-    fixtures
-}
-
 fn open(fixture: &Fixture, store: Store) -> Installation {
     let mut installation = fixture.open(store);
     installation.has_records_in_postgres = store == Store::History;
     installation
 }
 
-fn email(class: &str, to: Value) -> Value {
+pub fn email(class: &str, to: Value) -> Value {
     json!({"class": class, "to": to, "content": {"subject": "Hello", "text": "Hello"}})
 }
 
@@ -50,7 +41,7 @@ fn offer() -> Value {
 }
 
 /// Waits for `state`, and returns the provider.
-fn send(api: &Api, key: &str, request: Value, state: &str) -> Value {
+pub fn send(api: &Api, key: &str, request: Value, state: &str) -> Value {
     let response = api.with_idempotency_key(key).call("POST /v1/notifications", request);
     let path = format!("/v1/notifications/{}", expect_str(&response["id"]));
     api.wait_for_value(&path, "/state", state)["deliveries"][0]["provider"].take()
@@ -226,9 +217,9 @@ fn read(api: &Api, paths: &[&str]) -> Value {
 }
 
 pub fn record(release: &Fixture) {
-    let fixture = part_of(release);
+    let fixture = release.part(DIRECTORY);
     copy_directory(&release.inputs(), &fixture.inputs());
-    for store in [Store::Sqlite, Store::Redis, Store::History] {
+    for store in Store::ALL {
         let mut installation = Installation::new(store, &fixture.inputs());
         installation.has_records_in_postgres = store == Store::History;
         let manifest = fill(&mut installation);
@@ -240,58 +231,40 @@ pub fn record(release: &Fixture) {
     }
 }
 
-fn replay(store: Store) {
-    for fixture in recorded_fixtures() {
-        let mut installation = open(&fixture, store);
-        assert_has_deflate_rows(&installation);
-        let manifest = fixture.read_json(store, "manifest");
-        let api = installation.start(READ.start_times[0]);
-        let actual = read(&api, &[PERMANENT_PATHS, RUN_PATHS]);
-        assert_eq!(differences("", &fixture.read_json(store, "read"), &actual), [""; 0]);
-        assert_eq!(api.with_idempotency_key("offer").exchange("POST /v1/notifications", &offer())["replayed"], true);
-        send(&api, "over-the-cap", offer(), "suppressed");
-        assert_settings_apply(&api, &manifest);
-        assert_switches_apply(&api);
-        assert_guest_is_found_by_address(&api);
-        change_appointments(&api, &manifest["triggers"]);
-        assert_eq!(installation.log().into_iter().find(|line| line["fact"] == "store_newer_record"), None);
-        installation.stop();
-        assert_only_ann_is_reminded(&installation.start(SEND.start_times[0]));
-    }
+pub fn replay(release: &Fixture, store: Store) {
+    let fixture = release.part(DIRECTORY);
+    let mut installation = open(&fixture, store);
+    assert_has_deflate_rows(&installation);
+    let manifest = fixture.read_json(store, "manifest");
+    let api = installation.start(READ.start_times[0]);
+    let actual = read(&api, &[PERMANENT_PATHS, RUN_PATHS]);
+    assert_eq!(differences("", &fixture.read_json(store, "read"), &actual), [""; 0]);
+    assert_eq!(api.with_idempotency_key("offer").exchange("POST /v1/notifications", &offer())["replayed"], true);
+    send(&api, "over-the-cap", offer(), "suppressed");
+    assert_settings_apply(&api, &manifest);
+    assert_switches_apply(&api);
+    assert_guest_is_found_by_address(&api);
+    change_appointments(&api, &manifest["triggers"]);
+    installation.assert_found_no_newer_record();
+    installation.stop();
+    assert_only_ann_is_reminded(&installation.start(SEND.start_times[0]));
 }
 
-#[test]
-fn on_sqlite() {
-    replay(Store::Sqlite);
-}
-
-#[test]
-fn on_redis() {
-    replay(Store::Redis);
-}
-
-#[test]
-fn with_records_in_postgres() {
-    replay(Store::History);
-}
-
-#[test]
-fn the_mirror_fills_an_empty_redis() {
-    for fixture in recorded_fixtures() {
-        let mut installation = open(&fixture, Store::History);
-        assert!(!installation.postgres.as_ref().unwrap().sql("SELECT 1 FROM belfry_mirror_entries").is_empty());
-        fs::remove_file(installation.store_file()).unwrap();
-        let api = installation.start_with(READ.start_times[0], "--after-restore");
-        assert!(installation.log().iter().any(|line| line["fact"] == "history_copy_restored"));
-        let mut expected = fixture.read_json(Store::History, "read");
-        expected.as_object_mut().unwrap().retain(|path, _| !path.ends_with("/runs"));
-        assert_eq!(differences("", &expected, &read(&api, &[PERMANENT_PATHS])), [""; 0]);
-    }
+pub fn restore_from_mirror(release: &Fixture) {
+    let fixture = release.part(DIRECTORY);
+    let mut installation = open(&fixture, Store::History);
+    assert!(!installation.postgres.as_ref().unwrap().sql("SELECT 1 FROM belfry_mirror_entries").is_empty());
+    fs::remove_file(installation.store_file()).unwrap();
+    let api = installation.start_with(READ.start_times[0], "--after-restore");
+    assert!(installation.log().iter().any(|line| line["fact"] == "history_copy_restored"));
+    let mut expected = fixture.read_json(Store::History, "read");
+    expected.as_object_mut().unwrap().retain(|path, _| !path.ends_with("/runs"));
+    assert_eq!(differences("", &expected, &read(&api, &[PERMANENT_PATHS])), [""; 0]);
 }
 
 #[test]
 fn until_the_format_is_raised_a_channel_without_a_provider_is_skipped_without_new_data() {
-    let mut installation = open(&part_of(&Fixture::for_version("0.4.0")), Store::Sqlite);
+    let mut installation = open(&Fixture::for_version("0.4.0").part(DIRECTORY), Store::Sqlite);
     installation.keep_rollback = true;
     let api = installation.start(READ.start_times[0]);
     assert_eq!(api.exchange("PUT /v1/settings/outbox/fallback", &json!({"value": false}))["status"], 409);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::api::expect_str;
-use crate::fixture::{DUMP, Fixture};
+use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
 use crate::json::{differences, stable_part};
 use crate::scenario::{email_request, full_email_request};
@@ -49,13 +49,7 @@ fn replay(fixture: &Fixture, time: &str) -> Value {
     results
 }
 
-#[test]
-fn moved_records_read_back_and_can_be_sent_again() {
-    let mut fixtures = Fixture::fixtures();
-    fixtures.retain(|fixture| fixture.path(Store::History, DUMP).exists());
-    assert!(!fixtures.is_empty());
-    for fixture in fixtures {
-        let changes = differences("", &fixture.read_json(Store::History, "read"), &replay(&fixture, REPLAY_TIMES[0]));
-        assert!(changes.is_empty(), "{}:\n{}", fixture.directory.display(), changes.join("\n"));
-    }
+pub fn assert_matches_recording(fixture: &Fixture) {
+    let changes = differences("", &fixture.read_json(Store::History, "read"), &replay(fixture, REPLAY_TIMES[0]));
+    assert!(changes.is_empty(), "{}", changes.join("\n"));
 }

@@ -24,6 +24,8 @@ pub enum Store {
 }
 
 impl Store {
+    pub const ALL: [Self; 3] = [Self::Sqlite, Self::Redis, Self::History];
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Sqlite => "sqlite",
@@ -256,6 +258,12 @@ impl Installation {
     pub fn log(&self) -> Vec<Value> {
         let text = fs::read_to_string(self.path("belfry.log")).unwrap();
         text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+
+    #[track_caller]
+    pub fn assert_found_no_newer_record(&self) {
+        let newer_record = self.log().into_iter().find(|line| line["fact"] == "store_newer_record");
+        assert_eq!(newer_record, None, "a field that this release stored is no longer known");
     }
 }
 

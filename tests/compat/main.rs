@@ -13,6 +13,7 @@ mod config_keys;
 mod exports;
 mod fixture;
 mod format_0_4;
+mod format_0_5;
 mod history;
 mod installation;
 mod json;
@@ -26,7 +27,9 @@ mod replay;
 mod scenario;
 mod source_literals;
 mod stored_names;
+mod stores;
 mod telemetry;
+mod version;
 mod wait;
 mod workspace;
 

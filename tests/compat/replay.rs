@@ -46,8 +46,7 @@ impl Replay {
         let mut installation = fixture.open(store);
         let api = installation.start(time);
         let results = self.collect(&api, &fixture.read_json(store, "manifest"));
-        let newer_record = installation.log().into_iter().find(|line| line["fact"] == "store_newer_record");
-        assert_eq!(newer_record, None, "a field that this release stored is no longer known");
+        installation.assert_found_no_newer_record();
         results
     }
 
@@ -59,12 +58,10 @@ impl Replay {
         results
     }
 
-    fn assert_matches_recording(&self, store: Store) {
-        for fixture in Fixture::fixtures() {
-            let actual = self.run_and_collect(&fixture, store, self.start_times[0]);
-            let changes = differences("", &fixture.read_json(store, self.name), &actual);
-            assert!(changes.is_empty(), "{}:\n{}", fixture.directory.display(), changes.join("\n"));
-        }
+    pub fn assert_matches_recording(&self, fixture: &Fixture, store: Store) {
+        let actual = self.run_and_collect(fixture, store, self.start_times[0]);
+        let changes = differences("", &fixture.read_json(store, self.name), &actual);
+        assert!(changes.is_empty(), "{}", changes.join("\n"));
     }
 }
 
@@ -223,34 +220,3 @@ fn send_due_deliveries(api: &Api, manifest: &Value) -> Value {
     results["messages to the chat"] = api.wait_for_message_contents("telegram:12345", 1);
     results
 }
-
-macro_rules! tests_for {
-    ($module:ident, $store:expr) => {
-        mod $module {
-            use super::*;
-
-            #[test]
-            fn everything_reads_back() {
-                READ.assert_matches_recording($store);
-            }
-
-            #[test]
-            fn duplicates_are_recognised() {
-                REPEAT.assert_matches_recording($store);
-            }
-
-            #[test]
-            fn credentials_limits_and_paused_work_carry_over() {
-                RESUME.assert_matches_recording($store);
-            }
-
-            #[test]
-            fn waiting_deliveries_are_sent() {
-                SEND.assert_matches_recording($store);
-            }
-        }
-    };
-}
-
-tests_for!(sqlite, Store::Sqlite);
-tests_for!(redis, Store::Redis);

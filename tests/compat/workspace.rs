@@ -14,7 +14,7 @@ use crate::program::{copy_directory, env_var, repository_root};
 use crate::replay::{READ, SEND};
 use crate::wait::wait_for;
 
-const STORES: [Store; 3] = [Store::Sqlite, Store::Redis, Store::History];
+const DIRECTORY: &str = "workspace";
 const LINK_TARGET: &str = "https://shop.example/sale";
 const SLACK_TOKEN: &str = "xoxb-fake-token";
 const EVENTS: &str = "POST /v1/workflows/onboarding/events";
@@ -25,10 +25,6 @@ const RESOURCE_PATHS: &str = "brands/north brands/north/connections/slack catego
     recipients/ann/destinations preferences/dee preferences/dee?brand=north inbox/ann?brand=north inbox/ann/counts \
     recipients/ann/runs recipients/bob/runs recipients/cy/runs workflows/onboarding workflows/onboarding/versions \
     workflows/onboarding/draft";
-
-fn part_of(release: &Fixture) -> Fixture {
-    Fixture { directory: release.directory.join("workspace") }
-}
 
 /// Completes the configuration, and returns the mock of Slack that it names.
 fn configure(installation: &mut Installation) -> ApiStub {
@@ -170,15 +166,15 @@ fn assert_works(installation: &mut Installation, api: Api, slack: &ApiStub, mani
         visit(&api, &manifest[name], "click");
         assert_run_ends_with(&api, name, &format!("plan of {name}"));
     }
-    assert_eq!(installation.log().into_iter().find(|line| line["fact"] == "store_newer_record"), None);
+    installation.assert_found_no_newer_record();
     installation.stop();
     assert_run_ends_with(&installation.start(SEND.start_times[0]), "cy", "Reminder");
 }
 
 pub fn record(release: &Fixture) {
-    let fixture = part_of(release);
+    let fixture = release.part(DIRECTORY);
     copy_directory(&release.inputs(), &fixture.inputs());
-    for store in STORES {
+    for store in Store::ALL {
         let mut installation = Installation::new(store, &fixture.inputs());
         let _slack = configure(&mut installation);
         let manifest = fill(&mut installation);
@@ -197,38 +193,20 @@ fn read_stable_part(installation: &mut Installation, manifest: &Value) -> Value 
     stable_part(&first, &second)
 }
 
-fn replay(store: Store) {
-    let fixtures: Vec<_> = Fixture::fixtures().iter().map(part_of).filter(|part| part.directory.exists()).collect();
-    assert!(!fixtures.is_empty());
-    for fixture in fixtures {
-        let mut installation = fixture.open(store);
-        let slack = configure(&mut installation);
-        let manifest = fixture.read_json(store, "manifest");
-        let api = installation.start(READ.start_times[0]);
-        assert_eq!(differences("", &fixture.read_json(store, "read"), &read(&api, &manifest)), [""; 0]);
-        assert_works(&mut installation, api, &slack, &manifest);
-    }
-}
-
-#[test]
-fn on_sqlite() {
-    replay(Store::Sqlite);
-}
-
-#[test]
-fn on_redis() {
-    replay(Store::Redis);
-}
-
-#[test]
-fn with_records_in_postgres() {
-    replay(Store::History);
+pub fn replay(release: &Fixture, store: Store) {
+    let fixture = release.part(DIRECTORY);
+    let mut installation = fixture.open(store);
+    let slack = configure(&mut installation);
+    let manifest = fixture.read_json(store, "manifest");
+    let api = installation.start(READ.start_times[0]);
+    assert_eq!(differences("", &fixture.read_json(store, "read"), &read(&api, &manifest)), [""; 0]);
+    assert_works(&mut installation, api, &slack, &manifest);
 }
 
 #[test]
 #[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
 fn the_last_release_continues_after_a_rollback() {
-    for store in STORES {
+    for store in Store::ALL {
         let mut installation = Installation::new(store, &repository_root().join("tests/compat/inputs"));
         let slack = configure(&mut installation);
         // The last release creates the store, because a new store gets the newest format.

@@ -1,4 +1,4 @@
-//! What no recorded store holds yet, across a key rotation, a store copy, a restore, an erasure and its expiry.
+//! The data that formats 0.4 and 0.5 added, across a key rotation, a store copy, a restore, an erasure and its expiry.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,13 +12,19 @@ use serde_json::{Value, json};
 use super::copy::{COPY, prepare_at};
 use super::restore::restore;
 use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys};
-use crate::api::{Api, PASSWORD, expect_str};
+use crate::api::{Api, expect_str};
+use crate::format_0_5::requests::{
+    audience_brand, configure_provider_test, create, define_workflows, deleted_workflow, deletion_note, inviter,
+    message_sequence, provider_test, rendering_rules, sequence, sign_in,
+};
 use crate::installation::{Installation, Store};
 use crate::program::copy_directory;
 use crate::raw_store::edit_records;
 use crate::wait::wait_for;
 
 /// Each stores its kind of data in round 0, and in later rounds asserts a behaviour that depends on it.
+/// [`message_sequence`] is not here, because its last trigger keeps the highest sequence for longer than the test of
+/// expiry waits.
 const KINDS: [fn(&Api, usize); 17] = [
     receipt,
     token_index,
@@ -45,11 +51,6 @@ const EXPIRING: [&str; 6] =
 const BADGE: &str = r#"{"count":2,"rev":"#;
 const SHARED_PHONE: &str = "+46709999999";
 pub(super) const LATER: &str = "2026-01-15T12:10:00Z";
-
-/// Returns the path of the resource, which is the same for the same key.
-fn create(api: &Api, path: &str, key: &str, body: Value) -> String {
-    format!("{path}/{}", expect_str(&api.with_idempotency_key(key).call(&format!("POST {path}"), body)["id"]))
-}
 
 fn receipt(api: &Api, round: usize) {
     let device = json!({"kind": "fcm", "token": "zelda-tablet"});
@@ -133,94 +134,6 @@ fn event_index(api: &Api, round: usize) {
     assert_eq!(api.with_idempotency_key(&key).call("POST /v1/workflows/order/events", event)["triggers"], 1);
 }
 
-/// Round 0 cancels, which supersedes each round's trigger. The earlier triggers are read again, with their labels.
-fn sequence(api: &Api, round: usize) {
-    if round == 0 {
-        api.call("POST /v1/workflows/order/cancel", json!({"cancel_key": "paid", "sequence": 9}));
-    }
-    for number in 0..=round {
-        let request = json!({"to": {"recipients": ["zelda"]}, "cancel_key": "paid", "replace": true, "sequence": number,
-            "reference": "zelda-invoice", "metadata": {"name": "zelda"}, "cc": ["zelda.books@example.com"]});
-        let api = api.with_idempotency_key(&format!("sequence-{number}"));
-        assert_eq!(api.call("POST /v1/workflows/order/trigger", request)["superseded"], true, "round {round}");
-    }
-}
-
-/// Round 0 fills an inbox from the sequences 0 to 3, and each round withdraws one more of them. It is not in [`KINDS`],
-/// because its last trigger keeps the highest sequence for longer than the test of expiry waits.
-fn message_sequence(api: &Api, round: usize) {
-    if round == 0 {
-        let meta = "description = 'A bell'\nchannels = ['inbox']\nlocale = 'en'\n";
-        let files = json!({"meta.toml": meta, "push.json": r#"{"title": "Hello"}"#});
-        let saved = api.call("PUT /v1/templates/bell", json!({"files": files}));
-        api.call("POST /v1/templates/bell/publish", json!({"version": saved["version"]}));
-        let steps = json!([{"name": "bell", "send": {"template": "bell", "channels": ["inbox"]}}]);
-        api.call("PUT /v1/workflows/bell", json!({"class": "receipt", "steps": steps}));
-        for number in 0..4 {
-            let request =
-                json!({"to": {"recipients": ["yuri"]}, "cancel_key": "k", "replace": true, "sequence": number});
-            api.with_idempotency_key(&format!("bell-{number}")).call("POST /v1/workflows/bell/trigger", request);
-            api.wait_for_value("/v1/inbox/yuri", "/unread", number + 1);
-        }
-    }
-    let withdrawal = json!({"workflow": "bell", "cancel_key": "k", "sequence": round});
-    api.with_idempotency_key(&format!("withdrawal-{round}")).call("POST /v1/withdrawals", withdrawal);
-    assert_eq!(api.get("/v1/inbox/yuri")["unread"], 3 - round, "round {round}");
-}
-
-/// Round 0 prepares a broadcast for each round, and then gives its recipient's id to someone else.
-fn deletion_note(api: &Api, round: usize) {
-    let request =
-        json!({"name": "news", "notification": {"class": "receipt", "content": {"subject": "Hi", "text": "Hi"}}});
-    let paths = ["news-0", "news-1", "news-2"].map(|key| create(api, "/v1/broadcasts", key, request.clone()));
-    if round == 0 {
-        api.call("PUT /v1/recipients/reused", json!({"email": "first@example.com"}));
-        for path in &paths {
-            api.call(&format!("PUT {path}/audience"), json!([{"id": "reused", "recipient": "reused"}]));
-        }
-        api.call("DELETE /v1/recipients/reused", Value::Null);
-        api.call("PUT /v1/recipients/reused", json!({"email": "second@example.com"}));
-    }
-    api.call(&format!("POST {}/start", paths[round]), Value::Null);
-    let broadcast = api.wait_for_value(&paths[round], "/state", "done");
-    assert_eq!(broadcast["progress"]["refused"], 1, "round {round}: {broadcast}");
-}
-
-/// Round 0 prepares a broadcast for each round, which takes its brand from its topic.
-fn audience_brand(api: &Api, round: usize) {
-    let request =
-        json!({"name": "studio", "notification": {"class": "receipt", "content": {"subject": "Hi", "text": "Hi"}}});
-    let paths = ["studio-0", "studio-1", "studio-2"].map(|key| create(api, "/v1/broadcasts", key, request.clone()));
-    if round == 0 {
-        api.call("PUT /v1/brands/studio", json!({"name": "Studio", "workspace": true}));
-        api.call("PUT /v1/topics/studio-news", json!({"brand": "studio"}));
-        api.call("PUT /v1/recipients/reader", json!({"email": "reader@example.com"}));
-        api.call("POST /v1/topics/studio-news/subscribers", json!({"add": ["reader"]}));
-        for path in &paths {
-            api.call(&format!("PUT {path}/audience"), json!({"recipients": {"topic": "studio-news"}}));
-        }
-    }
-    assert_eq!(api.get(&paths[round])["audience"]["recipients"], json!({"topic": "studio-news"}), "round {round}");
-    api.call(&format!("POST {}/start", paths[round]), Value::Null);
-    let broadcast = api.wait_for_value(&paths[round], "/state", "done");
-    let found = api.get(&format!("/v1/notifications?brand=studio&group={}", expect_str(&broadcast["id"])));
-    assert_eq!(found["data"].as_array().unwrap().len(), 1, "round {round}: {broadcast}");
-}
-
-/// Round 0 deletes a workflow that has a run, which a label alone must still find.
-fn deleted_workflow(api: &Api, round: usize) {
-    if round == 0 {
-        let steps = json!([{"name": "later", "delay": "1d"}, {"name": "mail", "send": {"template": "plain"}}]);
-        api.call("PUT /v1/workflows/retired", json!({"class": "receipt", "steps": steps}));
-        let request = json!({"to": {"recipients": ["reader"]}, "group": "retired"});
-        api.with_idempotency_key("retired").call("POST /v1/workflows/retired/trigger", request);
-        api.call("DELETE /v1/workflows/retired", Value::Null);
-    }
-    let request = json!({"filter": {"group": "retired"}, "runs": true, "dry_run": true, "why": "Retired"});
-    let api = api.with_idempotency_key(&format!("retired-{round}"));
-    assert_eq!(api.call("POST /v1/cancellations", request)["runs_cancelled"], 1, "round {round}");
-}
-
 /// Erases an address that [`start_with_workflow`] stored, and one that the previous round did.
 fn address_index(api: &Api, round: usize) {
     let email = format!("member{round}@example.com");
@@ -237,70 +150,6 @@ fn invitations(api: &Api, round: usize) {
     }
     let invited = admin.get("/admin/api/users")["pam"].take();
     assert!(invited["role"] == "manager" && invited["invited_until"].is_i64(), "{invited}");
-}
-
-/// Round 0 has an admin for each round invite someone. Each round removes one of those admins.
-fn inviter(api: &Api, round: usize) {
-    let admin = sign_in(api, "admin");
-    if round == 0 {
-        for number in 0..3 {
-            let name = format!("host{number}");
-            admin.call("POST /admin/api/users", json!({"name": name, "role": "admin", "password": PASSWORD}));
-            let invitee = json!({"name": format!("guest{number}"), "role": "viewer"});
-            sign_in(api, &name).call("POST /admin/api/invitations", invitee);
-        }
-    }
-    let is_invited = || admin.get("/admin/api/users")[format!("guest{round}")].is_object();
-    assert!(is_invited(), "round {round}");
-    admin.call("POST /admin/api/users", json!({"name": format!("host{round}"), "role": "none"}));
-    assert!(!is_invited(), "round {round}");
-}
-
-/// Returns a dashboard session that can make changes.
-fn sign_in(api: &Api, name: &str) -> Api {
-    let user = api.with_session(&api.sign_in(&json!({"name": name, "password": PASSWORD})));
-    let session = user.get("/admin/api/session");
-    user.with_header("belfry-csrf", expect_str(&session["user"]["csrf"])).with_header("belfry-why", "setup")
-}
-
-/// Sends a notification's first delivery again, and returns that delivery once it has been accepted.
-fn send_again(api: &Api, path: &str, after_send: usize) -> Value {
-    let id = api.wait_for_value(path, "/state", "accepted")["deliveries"][0]["id"].take();
-    let route = format!("POST /v1/deliveries/{}/send-again", expect_str(&id));
-    api.with_idempotency_key(&format!("{path}/{after_send}")).call(&route, json!({"after_send": after_send}));
-    api.wait_for_value(path, "/deliveries/0/state", "accepted")["deliveries"][0].take()
-}
-
-/// Each round renders the stored message again. Earlier rules would round its amount.
-fn rendering_rules(api: &Api, round: usize) {
-    if round == 0 {
-        api.publish_template("amount", "{{ 1234.5|currency('JPY') }}");
-    }
-    let request = json!({"class": "receipt", "to": {"email": "payer@example.com"}, "template": "amount"});
-    send_again(api, &create(api, "/v1/notifications", "amount", request), round + 1);
-    for message in api.wait_for_messages("payer@example.com", 1) {
-        assert!(message.to_string().contains("1,234.5"), "round {round}: {message}");
-    }
-}
-
-/// Round 0 stores a provider's test and, for each round, a caller's message with the same group, class and expiry. It
-/// then changes their route, which only the caller's messages follow.
-fn provider_test(api: &Api, round: usize) {
-    let to = json!({"email": "tester@example.com"});
-    let test = api.with_idempotency_key("test").call("POST /v1/settings/providers/mail/test", json!({"to": to}));
-    let request = json!({"class": "transactional", "to": to, "group": "belfry:provider-test",
-        "content": {"subject": "Hi", "text": "Hi"}});
-    let paths = ["group-0", "group-1", "group-2"].map(|key| create(api, "/v1/notifications", key, request.clone()));
-    if round == 0 {
-        for path in &paths {
-            assert_eq!(api.wait_for_value(path, "/state", "accepted")["deliveries"][0]["provider"], "mail");
-        }
-        let routes = json!([{"classes": ["transactional"], "providers": ["spare"]}]);
-        api.call("PUT /v1/settings/channels/email", json!({"routes": routes}));
-    }
-    let test_path = format!("/v1/notifications/{}", expect_str(&test["id"]));
-    assert_eq!(send_again(api, &test_path, round + 1)["provider"], "mail", "round {round}");
-    assert_eq!(send_again(api, &paths[round], 1)["provider"], "spare", "round {round}");
 }
 
 fn add_destination(api: &Api, number: usize) {
@@ -366,9 +215,7 @@ fn read_store(installation: &mut Installation, time: &str) -> String {
 }
 
 fn start_with_workflow(installation: &mut Installation) -> Api {
-    // For `provider_test`.
-    installation.append_config("[settings]\neditable = true\n[providers.spare]\nkind = 'outbox'");
-    installation.append_config("[classes.transactional]\nexpiry = '120s'");
+    configure_provider_test(installation);
     let config = fs::read(installation.path("belfry.toml")).unwrap();
     installation.append_config("[archive]\npath = 'archive'");
     let api = installation.start(TODAY);
@@ -379,14 +226,7 @@ fn start_with_workflow(installation: &mut Installation) -> Api {
     let mark = Owner { tenant: "default".into(), environment: "live".into() }.document_key("addresses indexed", &[]);
     wait_for("the address index", || has_document(installation, mark).then_some(()).ok_or_else(String::new));
     assert_eq!(erase(&api, &json!({"addresses": [SHARED_PHONE]}))["profiles"], 130);
-    api.publish_template("plain", "Hello");
-    api.call(
-        "PUT /v1/workflows/note",
-        json!({"class": "receipt", "steps": [{"name": "mail", "send": {"template": "plain"}}]}),
-    );
-    let steps = json!([{"name": "pay", "wait_for": {"event": "paid", "timeout": "1d"}},
-        {"name": "later", "delay": "1d"}, {"name": "mail", "send": {"template": "plain"}}]);
-    api.call("PUT /v1/workflows/order", json!({"class": "receipt", "steps": steps}));
+    define_workflows(&api);
     api
 }
 

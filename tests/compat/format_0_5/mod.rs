@@ -1,0 +1,138 @@
+//! A fourth scenario, for what needs store format 0.5. It includes an outage, after which a batch opens late, a message
+//! has expired and a broadcast is paused.
+
+mod features;
+pub mod requests;
+pub mod runs;
+
+use belfry_core::ports::markers::Marker;
+use belfry_test_support::api_stub::ApiStub;
+use belfry_test_support::redis::RedisServer;
+use serde_json::{Value, json};
+
+use crate::api::{Api, PASSWORD, expect_str};
+use crate::fixture::Fixture;
+use crate::installation::{Installation, Store};
+use crate::json::{differences, stable_part};
+use crate::program::copy_directory;
+use runs::{AFTER_OUTAGE, BEFORE_OUTAGE};
+
+const DIRECTORY: &str = "format-0.5";
+const REPLAY_TIMES: [&str; 2] = ["2026-01-15T12:10:00Z", "2026-01-15T12:12:30Z"];
+/// The invoice reminder and the batch are due by then.
+const NEXT_DAY: &str = "2026-01-16T12:30:00Z";
+const ROUNDS: [fn(&Api, usize); 8] = [
+    requests::sequence,
+    requests::message_sequence,
+    requests::deletion_note,
+    requests::audience_brand,
+    requests::deleted_workflow,
+    requests::rendering_rules,
+    requests::provider_test,
+    requests::inviter,
+];
+const RESOURCE_PATHS: &str = "settings/providers/texts settings/alerts.to/ops settings/http/cors_origins \
+    settings/outbox/fallback workflows/invoice recipients/ida/runs recipients/zelda/runs inbox/yuri";
+
+struct Services {
+    broker: RedisServer,
+    alert_provider: ApiStub,
+}
+
+/// Completes the configuration, and returns the services that it names.
+fn configure(installation: &mut Installation) -> Services {
+    let broker = RedisServer::start_default();
+    runs::configure_payments(installation, &broker);
+    requests::configure_provider_test(installation);
+    installation.has_records_in_postgres = installation.store == Store::History;
+    Services { broker, alert_provider: features::configure_alert_provider(installation) }
+}
+
+/// Fills an empty store, stops the server and returns the manifest, which holds the paths of the created resources.
+fn fill(installation: &mut Installation, broker: &RedisServer) -> Value {
+    let api = installation.start(BEFORE_OUTAGE);
+    api.sign_in(&json!({"name": "admin", "password": PASSWORD, "first": "by-key"}));
+    requests::define_workflows(&api);
+    let mut manifest = json!({
+        "batched trigger": runs::start_run_before_batch(&api),
+        "missed message": features::schedule_missed_message(&api),
+        "late broadcast": features::start_late_broadcast(&api),
+        "later trigger": runs::cancel_by_event(&api, broker),
+    });
+    installation.stop();
+
+    let api = installation.start(AFTER_OUTAGE);
+    api.wait_for_value(expect_str(&manifest["batched trigger"]), "/runs/batched", 1);
+    api.wait_for_value(expect_str(&manifest["late broadcast"]), "/state", "paused");
+    manifest["redrive"] = features::prepare_redrive(&api, expect_str(&manifest["missed message"])).into();
+    ROUNDS.iter().for_each(|store_data| store_data(&api, 0));
+    features::store_settings(&api, &installation.provider.tls_url);
+    features::store_collapse_version(&api);
+    manifest["invoice trigger"] = features::start_invoice_reminder(&api).into();
+    manifest["message to a removed address"] = features::remove_address(&api).into();
+    installation.stop();
+    manifest
+}
+
+fn read(api: &Api, manifest: &Value) -> Value {
+    let mut results: Value = RESOURCE_PATHS.split(' ').map(|path| (path, api.get(&format!("/v1/{path}")))).collect();
+    for (name, path) in manifest.as_object().unwrap() {
+        results[name] = api.get(expect_str(path));
+    }
+    results
+}
+
+pub fn record(release: &Fixture) {
+    let fixture = release.part(DIRECTORY);
+    copy_directory(&release.inputs(), &fixture.inputs());
+    for store in Store::ALL {
+        let mut installation = Installation::new(store, &fixture.inputs());
+        let services = configure(&mut installation);
+        let manifest = fill(&mut installation, &services.broker);
+        fixture.write_store(&installation);
+        fixture.write_json(store, "manifest", &manifest);
+        let [first, second] = REPLAY_TIMES.map(|time| {
+            let mut installation = fixture.open(store);
+            let _services = configure(&mut installation);
+            read(&installation.start(time), &manifest)
+        });
+        fixture.write_json(store, "read", &stable_part(&first, &second));
+    }
+}
+
+/// Checks the recorded format and Postgres schema, before a server can raise them.
+fn assert_has_format_0_5(installation: &Installation) {
+    let marker = Marker::Format5.name().as_bytes();
+    let stored = std::fs::read(installation.store_file()).unwrap();
+    assert!(stored.windows(marker.len()).any(|bytes| bytes == marker), "the store does not have format 0.5");
+    if let Some(postgres) = &installation.postgres {
+        assert!(!postgres.sql("SELECT 1 FROM belfry_migrations WHERE version = 8").is_empty());
+        assert!(!postgres.sql("SELECT 1 FROM belfry_records").is_empty());
+    }
+}
+
+pub fn replay(release: &Fixture, store: Store) {
+    let fixture = release.part(DIRECTORY);
+    let mut installation = fixture.open(store);
+    assert_has_format_0_5(&installation);
+    let services = configure(&mut installation);
+    let manifest = fixture.read_json(store, "manifest");
+    let path = |name: &str| expect_str(&manifest[name]);
+
+    let api = installation.start(REPLAY_TIMES[0]);
+    assert_eq!(differences("", &fixture.read_json(store, "read"), &read(&api, &manifest)), [""; 0]);
+    ROUNDS.iter().for_each(|assert_data_applies| assert_data_applies(&api, 1));
+    features::assert_settings_apply(&api, &services.alert_provider);
+    features::assert_collapse_version_is_per_workspace(&api);
+    features::assert_redrive_sends(&api, path("redrive"));
+    features::assert_late_broadcast_resumes(&api, path("late broadcast"));
+    runs::assert_event_is_duplicate(&api, &services.broker, path("later trigger"), 1);
+    installation.stop();
+    installation.assert_found_no_newer_record();
+
+    let api = installation.start(NEXT_DAY);
+    features::assert_invoice_reminder_is_sent(&api);
+    features::assert_removed_address_gets_nothing(&api, path("message to a removed address"));
+    runs::assert_batch_continues_as_planned(&api);
+    installation.assert_found_no_newer_record();
+}
