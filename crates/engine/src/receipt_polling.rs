@@ -16,6 +16,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::provider::ReceiptPoller;
 use belfry_core::ports::recipients::DeadToken;
+use belfry_core::ports::renderer::MessageRenderError;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::device::TokenRejection;
 use belfry_domain::report::{DeliveryReport, PollResult};
@@ -222,9 +223,9 @@ impl EngineState {
         let Some(inputs) = self.deps.deliveries.get_inputs(delivery.notification).await? else { return Ok(None) };
         match self.deps.renderer.render(delivery, &inputs).await {
             Ok(rendered) => Ok(Some((rendered.address, None))),
-            Err(crate::MessageRenderError::Permanent(_)) => Ok(None),
-            Err(crate::MessageRenderError::Store(error)) => Err(error),
-            Err(crate::MessageRenderError::Busy { .. }) => Err(StoreError::Unavailable("the renderer is busy".into())),
+            Err(MessageRenderError::Permanent(_)) => Ok(None),
+            Err(MessageRenderError::Store(error)) => Err(error),
+            Err(MessageRenderError::Busy { .. }) => Err(StoreError::Unavailable("the renderer is busy".into())),
         }
     }
 

@@ -4,14 +4,15 @@ use belfry_core::message::{OutgoingMessage, RenderedContent, hash_with_settings}
 use belfry_core::policy::{ConfiguredProvider, Policy};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Claim;
+use belfry_core::ports::renderer::MessageRenderError;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::key::{Key, KeyKind, derive_key};
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Reason, ReasonCode};
 
+use crate::EngineState;
 use crate::deferrals::STORE_RETRY_DELAY;
 use crate::settle::DeliverySnapshot;
-use crate::{EngineState, MessageRenderError};
 
 /// Returns the key by which a provider deduplicates calls. An email gets a new one when it is redriven after the
 /// provider reported dropping it, because the provider would answer the old key with the dropped email's id and send

@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use belfry_core::message::{Address, RenderedContent};
+use belfry_core::ports::renderer::{MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_domain::Delivery;
-use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 
 use super::bugs::Bug;
 

@@ -28,10 +28,7 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
     ("accept", &["core", "directory", "domain", "request", "sandbox", "templates"]),
     ("directory", &["core", "domain", "request", "templates"]),
     ("request", &["core", "domain", "templates"]),
-    (
-        "service",
-        &["accept", "core", "directory", "domain", "engine", "inbox", "request", "sandbox", "tables", "templates"],
-    ),
+    ("service", &["accept", "core", "directory", "domain", "inbox", "request", "sandbox", "tables", "templates"]),
     ("email", &["aws", "core", "domain", "provider-kit"]),
     ("providers", &["core", "domain", "inbox", "provider-kit"]),
     ("maintenance", &["core", "domain", "request", "service"]),

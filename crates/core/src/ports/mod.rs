@@ -30,6 +30,7 @@ pub mod provider;
 pub mod raw;
 pub mod recipients;
 pub mod records;
+pub mod renderer;
 pub mod retention;
 pub mod rollout;
 pub mod schedules;
