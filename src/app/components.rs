@@ -362,7 +362,7 @@ impl AppComponents {
             sweep: self.roles.has(Role::Scheduler),
             purge: !config.archive.is_enabled(),
         };
-        Ok(Engine::start_with_findings(engine_roles, deps, settings, receipt_receiver, self.supervisor.findings()))
+        Ok(Engine::start_with_roles(engine_roles, deps, settings, receipt_receiver, self.supervisor.findings()))
     }
 }
 

@@ -143,7 +143,13 @@ impl DrillNode {
         };
         // The receipt channel is unused: receipts arrive through the accept path.
         let (_, receipt_receiver) = mpsc::channel(1);
-        let engine = Engine::start_with_roles(engine_roles, self.engine_deps.clone(), settings, receipt_receiver);
+        let engine = Engine::start_with_roles(
+            engine_roles,
+            self.engine_deps.clone(),
+            settings,
+            receipt_receiver,
+            Arc::default(),
+        );
         self.services.intake.attach_worker(engine.local_worker());
         *self.engine.lock().unwrap_or_else(PoisonError::into_inner) = Some(engine);
     }

@@ -181,23 +181,12 @@ impl Engine {
     /// Starts the engine with all roles. `receipts` carries the providers' delivery receipts.
     #[must_use]
     pub fn start(deps: EngineDeps, settings: EngineSettings, receipts: mpsc::Receiver<Receipt>) -> Self {
-        Self::start_with_roles(EngineRoles::ALL, deps, settings, receipts)
+        Self::start_with_roles(EngineRoles::ALL, deps, settings, receipts, Arc::default())
     }
 
-    /// Starts only the tasks for the given roles.
+    /// Starts only the tasks for the given roles. The node's probe tells them through `findings` when to poll.
     #[must_use]
     pub fn start_with_roles(
-        roles: EngineRoles,
-        deps: EngineDeps,
-        settings: EngineSettings,
-        receipts: mpsc::Receiver<Receipt>,
-    ) -> Self {
-        Self::start_with_findings(roles, deps, settings, receipts, Arc::default())
-    }
-
-    /// Like [`Self::start_with_roles`], on a node whose probe tells the tasks when to poll.
-    #[must_use]
-    pub fn start_with_findings(
         roles: EngineRoles,
         deps: EngineDeps,
         settings: EngineSettings,

@@ -10,6 +10,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{DeadToken, MAX_DEAD_TOKEN_PAGE_SIZE};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::State;
+use belfry_domain::rejection_spike::RejectionSpikeDetector;
 use belfry_domain::{Delivery, DeliveryEvent};
 
 use crate::EngineState;
@@ -55,9 +56,7 @@ impl EngineState {
     /// Belfry's configuration, and concern devices that this provider serves.
     async fn load_recent_refusals(&self, owner: &Owner, delivery: &Delivery) -> Result<Vec<DeadToken>, StoreError> {
         let (deps, policy) = (&self.deps, self.policy());
-        let window_ms = i64::try_from(belfry_domain::rejection_spike::RejectionSpikeDetector::WINDOW.as_millis())
-            .unwrap_or(i64::MAX);
-        let since = belfry_domain::UnixMs(deps.clock.now().0.saturating_sub(window_ms));
+        let since = deps.clock.now().minus(RejectionSpikeDetector::WINDOW);
         let mut dead_tokens = Vec::new();
         let mut cursor: Option<String> = None;
         loop {
