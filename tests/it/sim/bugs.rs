@@ -90,6 +90,35 @@ pub enum Bug {
     SendingWaitsForHistory,
 }
 
+impl Bug {
+    /// Returns a seed below `seed_count` with which a simulation finds this bug, and panics if there is none.
+    pub fn find_seed(self, seed_count: u64, mut is_found: impl FnMut(u64) -> bool) -> u64 {
+        let first_seed = self.first_seed().min(seed_count);
+        let seed = (first_seed..seed_count).chain(0..first_seed).find(|seed| is_found(*seed));
+        let seed = seed.unwrap_or_else(|| panic!("no seed found {self:?}"));
+        println!("{self:?}: found by seed {seed}");
+        seed
+    }
+
+    /// Where the search starts: a seed that is known to find the bug. If a change makes a search slow, copy the seed
+    /// that its test prints with `--no-capture`.
+    const fn first_seed(self) -> u64 {
+        match self {
+            Self::FanOutAdvancedFirst | Self::SplitTransaction => 3,
+            Self::ReplacedWithoutCommit => 5,
+            Self::SequenceWrittenWithoutVersionCheck => 6,
+            Self::ReservationPerAttempt | Self::RunWrittenWithoutVersionCheck => 7,
+            Self::NoFence => 9,
+            Self::ExpiredLeaseIsNotSent | Self::ReplacedAlthoughChanged => 12,
+            Self::BatchWrittenWithoutVersionCheck => 14,
+            Self::NoAttemptMark => 24,
+            Self::WakeOnlyAfterFact => 26,
+            Self::NoErasureMarker => 31,
+            _ => 0,
+        }
+    }
+}
+
 /// Bugs that the basic delivery simulation can detect.
 pub const CORE_BUGS: [Bug; 10] = [
     Bug::NoFence,

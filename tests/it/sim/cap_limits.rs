@@ -179,13 +179,12 @@ fn no_window_exceeds_its_cap_despite_crashes_stalls_and_lost_replies() {
 #[test]
 fn injected_cap_bugs_are_found() {
     for bug in bugs::CAP_BUGS {
-        let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
-            let (plan, caps) = chaos_plan(*seed, Some(bug));
+        bug.find_seed(DEFAULT_SEED_COUNT, |seed| {
+            let (plan, caps) = chaos_plan(seed, Some(bug));
             let run = SimRun::new(plan);
             run.run_to_completion();
             !cap_violations(&run, &caps).is_empty()
         });
-        assert!(detecting_seed.is_some(), "no seed found {bug:?}");
     }
 }
 

@@ -116,9 +116,7 @@ fn random_faults_violate_no_guarantee() {
 #[test]
 fn every_injected_bug_is_found() {
     for bug in bugs::CORE_BUGS {
-        let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| !run_seed(*seed, Some(bug)).is_empty());
-        assert!(detecting_seed.is_some(), "no seed found {bug:?}");
-        println!("{bug:?}: found by seed {}", detecting_seed.unwrap());
+        bug.find_seed(DEFAULT_SEED_COUNT, |seed| !run_seed(seed, Some(bug)).is_empty());
     }
 }
 

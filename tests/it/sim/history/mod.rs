@@ -70,11 +70,8 @@ fn random_faults_violate_no_guarantee() {
 #[test]
 fn every_injected_bug_is_found() {
     for bug in HISTORY_BUGS {
-        let detection =
-            (0..DEFAULT_SEED_COUNT).find_map(|seed| Some((seed, run_seed(seed, Some(bug)).into_iter().next()?)));
-        let (seed, violation) = detection.unwrap_or_else(|| panic!("no seed found {bug:?}"));
+        let seed = bug.find_seed(DEFAULT_SEED_COUNT, |seed| !run_seed(seed, Some(bug)).is_empty());
         assert_eq!(run_seed(seed, None), Vec::<String>::new(), "seed {seed} fails without {bug:?} too");
-        println!("{bug:?}: found by seed {seed}: {violation}");
     }
 }
 

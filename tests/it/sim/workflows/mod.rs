@@ -174,9 +174,7 @@ fn every_injected_workflow_bug_is_found() {
             Bug::FailoverUnnoticed => lost_writes::random_plan,
             _ => WorkflowPlan::random,
         };
-        let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| simulate(build_plan(*seed, Some(bug)), is_found));
-        assert!(detecting_seed.is_some(), "no seed found {bug:?} by {rule:?}");
-        println!("{bug:?}: found by seed {}", detecting_seed.unwrap());
+        bug.find_seed(DEFAULT_SEED_COUNT, |seed| simulate(build_plan(seed, Some(bug)), is_found));
     }
 }
 

@@ -169,12 +169,10 @@ fn any_order_leaves_the_same_runs_after_a_crash_at_any_store_call() {
 #[test]
 fn every_injected_bug_is_found() {
     for InjectedBug { bug, rule, .. } in BUGS {
-        let is_found = |seed: &u64| {
-            simulate(random_plan(*seed, Some(bug)), |oracle, _| {
+        bug.find_seed(DEFAULT_SEED_COUNT, |seed| {
+            simulate(random_plan(seed, Some(bug)), |oracle, _| {
                 oracle.violations.iter().any(|(found, _)| *found == rule)
             })
-        };
-        let seed = (0..DEFAULT_SEED_COUNT).find(is_found).unwrap_or_else(|| panic!("no seed found {bug:?}"));
-        println!("{bug:?}: found by seed {seed}");
+        });
     }
 }

@@ -241,7 +241,6 @@ fn every_injected_bug_is_found() {
         };
         let is_found =
             |plan| simulate(plan, |oracle, _, _| oracle.violations.iter().any(|(violated, _)| *violated == rule));
-        let index = plans.into_iter().position(is_found).unwrap_or_else(|| panic!("no plan found {bug:?} by {rule:?}"));
-        println!("{bug:?}: found by plan {index}");
+        bug.find_seed(plans.len() as u64, |index| is_found(plans[usize::try_from(index).unwrap()].clone()));
     }
 }

@@ -118,9 +118,8 @@ fn a_restored_backup_sends_no_wrong_or_repeated_message() {
 
 #[test]
 fn every_injected_bug_is_found() {
-    let is_missed = |injected: &InjectedBug| {
-        let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(rule, _)| *rule == injected.rule);
-        !(0..DEFAULT_SEED_COUNT).any(|seed| simulate(seed, Some(injected.bug), is_found))
-    };
-    assert_eq!(Vec::from_iter(BUGS.into_iter().filter(is_missed).map(|injected| injected.bug)), []);
+    for InjectedBug { bug, rule, .. } in BUGS {
+        let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
+        bug.find_seed(DEFAULT_SEED_COUNT, |seed| simulate(seed, Some(bug), is_found));
+    }
 }

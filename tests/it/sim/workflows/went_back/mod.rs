@@ -261,10 +261,9 @@ fn a_half_replicated_erasure_is_completed() {
 
 #[test]
 fn every_injected_bug_is_found() {
-    let is_missed = |injected: &InjectedBug| {
-        let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(rule, _)| *rule == injected.rule);
+    for InjectedBug { bug, rule, .. } in BUGS {
+        let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
         // A wait whose event was once refused is extended, which hides a late replay in most seeds.
-        !(0..4 * DEFAULT_SEED_COUNT).any(|seed| simulate(random_plan(seed, Some(injected.bug)), is_found))
-    };
-    assert_eq!(Vec::from_iter(BUGS.into_iter().filter(is_missed).map(|injected| injected.bug)), []);
+        bug.find_seed(4 * DEFAULT_SEED_COUNT, |seed| simulate(random_plan(seed, Some(bug)), is_found));
+    }
 }
