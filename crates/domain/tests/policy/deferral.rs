@@ -195,7 +195,7 @@ fn the_expiry_reason_names_the_cap_only_if_the_delivery_last_waited_for_it() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 1_000, max_global_rejects: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// For example, with a limit of 2, one accepted call and one in-flight call that sends nothing, a delivery must not
     /// wait for the accepted call to leave the window. Each item of `calls` holds how many seconds ago the call began,
@@ -222,7 +222,9 @@ proptest! {
                 }
             }
         }
-        let Err(cap_full) = ledger.clone().reserve(now, &cap, test_key(99), Duration::ZERO) else { return Ok(()) };
+        let Err(cap_full) = ledger.clone().reserve(now, &cap, test_key(99), Duration::ZERO) else {
+            return Err(TestCaseError::reject("the cap is not full"));
+        };
         let delivery = Delivery { maybe_sent, ..new_delivery(&class(SendOrder::SendThenRecord)) };
         let verdict = full_cap_verdict(&delivery, &cap, cap_full, now);
         in_flight.iter().for_each(|reservation| ledger.release(*reservation));

@@ -145,7 +145,8 @@ const BUILT_IN_HEADERS: [&str; 10] = [
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: sized(600, 3_000), ..ProptestConfig::default() })]
+    // About one generated email in twenty can be built, and only those count as cases.
+    #![proptest_config(ProptestConfig { cases: sized(50, 250), max_global_rejects: 20_000, ..ProptestConfig::default() })]
 
     #[test]
     fn no_value_escapes_its_field(
@@ -153,7 +154,7 @@ proptest! {
         address in valid_or_hostile("ann@example.com"),
     ) {
         let message = outgoing_with_key("hostile", mail.clone(), &address);
-        let Ok(built_mail) = PROVIDER.build(&message) else { return Ok(()) };
+        let Ok(built_mail) = PROVIDER.build(&message) else { return Err(TestCaseError::reject("the email is refused")) };
         let key = message.message_key.to_string();
         let raw_mail = String::from_utf8(built_mail.bytes).expect("UTF-8");
         let header_blocks = header_sections(&raw_mail, &key);
@@ -242,11 +243,14 @@ fn each_field_resists_header_injection() {
             },
         ),
     ];
+    let mut built_fields = Vec::new();
     for (field, mail) in mails_by_field {
         if let Ok(built_mail) = PROVIDER.build(&outgoing_with_key(field, mail, "ann@example.com")) {
             let text = String::from_utf8(built_mail.bytes).unwrap();
             let is_injected = text.split("\r\n").any(|line| line.to_ascii_lowercase().starts_with("x-injected"));
             assert!(!is_injected, "{field}: {text}");
+            built_fields.push(field);
         }
     }
+    assert!(built_fields.contains(&"subject"), "a subject is sanitised, not refused: {built_fields:?}");
 }

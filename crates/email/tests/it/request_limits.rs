@@ -1,5 +1,7 @@
 //! Request validation and the email builder agree: every email that the API accepts can be built.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use belfry_accept::inline;
@@ -158,17 +160,16 @@ fn address_strategy() -> impl Strategy<Value = String> {
     ]
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: sized(600, 3_000), max_global_rejects: 1_000_000, ..ProptestConfig::default() })]
-
-    #[test]
-    fn every_accepted_mail_can_be_built(
+#[test]
+fn every_accepted_mail_can_be_built() {
+    let accepted_fields = RefCell::new(BTreeSet::new());
+    proptest!(ProptestConfig::with_cases(sized(600, 3_000)), |(
         to in address_strategy(),
         (subject, body, html) in (field_text("Your order"), field_text("It is on its way.\n"), prop::option::of(field_text("<p>x</p>"))),
         mailboxes in (prop::option::of(address_strategy()), prop::collection::vec(address_strategy(), 0..2), prop::collection::vec(address_strategy(), 0..2)),
         headers in prop::collection::btree_map(field_text("X-Order"), field_text("42"), 0..3),
-        files in prop::collection::vec((field_text("a.pdf"), field_text("text/plain; charset=utf-8"), prop::option::of(field_text("logo"))), 0..3),
-    ) {
+        files in prop::collection::vec((field_text("a.pdf"), field_text("text/plain; charset=utf-8"), prop::option::of(field_text("logo"))), 0..3)
+    )| {
         let files: Vec<Value> = files
             .into_iter()
             .map(|(filename, content_type, cid)| {
@@ -187,8 +188,18 @@ proptest! {
         // One invalid field rejects the whole request, so also test each field on its own.
         validate_and_build(&to, &content).ok();
         for (name, value) in content.as_object().unwrap() {
-            validate_and_build("ann@example.com", &content_with(json!({ name: value }))).ok();
+            let is_accepted = validate_and_build("ann@example.com", &content_with(json!({ name: value }))).is_ok();
+            if is_accepted && *value != json!([]) && *value != json!({}) {
+                accepted_fields.borrow_mut().insert(name.clone());
+            }
         }
-        validate_and_build(&to, &content_with(json!({}))).ok();
-    }
+        if validate_and_build(&to, &content_with(json!({}))).is_ok() {
+            accepted_fields.borrow_mut().insert("to".to_owned());
+        }
+    });
+    assert_eq!(
+        Vec::from_iter(accepted_fields.into_inner()),
+        ["attachments", "cc", "from", "headers", "html", "reply_to", "subject", "text", "to"],
+        "every field must be accepted with some value"
+    );
 }

@@ -136,7 +136,7 @@ fn the_deepest_allowed_template_fits_the_stack() {
         format!("{{{{ 1{} }}}}", repeat("~1", 990)),
         format!("{{{{ x{} }}}}", repeat("|string", 990)),
         format!("{{{{ {}1 }}}}", repeat("-", 1_900)),
-        format!("{{{{ {}1 }}}}", repeat("1 if 1 else ", 600)),
+        format!("{{{{ {}1 }}}}", repeat("1 if 1 else ", 499)),
         format!("{{{{ x{} }}}}", repeat("[0:]", 390)),
         format!("{{% if 0 %}}{}x{{% endif %}}", repeat("{% elif 0 %}", 499)),
         format!("{{{{ {}1{} }}}}", repeat("(", 70), repeat(")", 70)),
@@ -148,13 +148,13 @@ fn the_deepest_allowed_template_fits_the_stack() {
         "{% for a in [x] recursive %}{{ loop(a) }}{% endfor %}".to_owned(),
         "{% include 'sms.txt' %}".to_owned(),
     ] {
-        if let Ok(catalog) = TemplateCatalog::load(template_dir(&[("t/meta.toml", META), ("t/sms.txt", &text)]).path())
-        {
-            let inputs = template_inputs(&catalog, "t", None, r#"{"x": ["y", ["z"]]}"#);
-            // Rendering may succeed or fail, as long as it returns in time.
-            let result = render(&catalog, &inputs, ChannelKind::Sms);
-            assert!(result.finished_in_time(), "{}", &text[..60.min(text.len())]);
-        }
+        let start = &text[..60.min(text.len())];
+        let catalog = TemplateCatalog::load(template_dir(&[("t/meta.toml", META), ("t/sms.txt", &text)]).path())
+            .unwrap_or_else(|errors| panic!("{start}: {errors:?}"));
+        let inputs = template_inputs(&catalog, "t", None, r#"{"x": ["y", ["z"]]}"#);
+        // Rendering may succeed or fail, as long as it returns in time.
+        let result = render(&catalog, &inputs, ChannelKind::Sms);
+        assert!(result.finished_in_time(), "{start}");
     }
 }
 
@@ -226,7 +226,8 @@ fn a_render_timeout_names_the_template_and_does_not_block_others() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+    // Most combinations are rejected, and only those that load count as cases.
+    #![proptest_config(ProptestConfig { cases: 32, max_global_rejects: 5_000, ..ProptestConfig::default() })]
 
     /// Any combination of template tags is either rejected or rendered in time.
     #[test]
@@ -244,10 +245,11 @@ proptest! {
         ),
     ) {
         let text = tags.concat();
-        if let Ok(catalog) = TemplateCatalog::load(template_dir(&[("t/meta.toml", META), ("t/sms.txt", &text)]).path()) {
-            let inputs = template_inputs(&catalog, "t", None, r#"{"x": [["p", {"k": "v"}], "q", 1.50]}"#);
-            let result = render(&catalog, &inputs, ChannelKind::Sms);
-            prop_assert!(result.finished_in_time(), "{text}");
-        }
+        let Ok(catalog) = TemplateCatalog::load(template_dir(&[("t/meta.toml", META), ("t/sms.txt", &text)]).path()) else {
+            return Err(TestCaseError::reject("the template does not load"));
+        };
+        let inputs = template_inputs(&catalog, "t", None, r#"{"x": [["p", {"k": "v"}], "q", 1.50]}"#);
+        let result = render(&catalog, &inputs, ChannelKind::Sms);
+        prop_assert!(result.finished_in_time(), "{text}");
     }
 }

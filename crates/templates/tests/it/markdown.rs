@@ -284,7 +284,8 @@ proptest! {
         let body = [&parts[0], "{% if no %}", &parts[1], "{% else %}", &parts[2], "{% endif %}", &parts[3]].concat();
         let errors = load_errors(&[("t/meta.toml", META), ("t/body.md", &body)]);
         prop_assert!(errors.iter().all(|error| error.contains("body.md")), "{errors:?}");
-        let html = if errors.is_empty() { outline(&body) } else { String::new() };
+        prop_assume!(errors.is_empty());
+        let html = outline(&body);
         for name in ["p", "ul", "li", "em", "blockquote", "table", "tr"] {
             let [starts, ends] = ["<", "</"].map(|prefix| html.matches(&[prefix, name, ">"].concat()).count());
             prop_assert_eq!(starts, ends, "{}", html);

@@ -60,6 +60,7 @@ proptest! {
             }
             batches.push((now, row_count));
         }
+        prop_assert!(batches[0].1 > 0, "a new limiter allows a row");
         for start_index in 0..batches.len() {
             let mut total_rows = 0;
             for (at, row_count) in &batches[start_index..] {

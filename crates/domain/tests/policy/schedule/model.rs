@@ -155,7 +155,9 @@ proptest! {
         case in cases(),
         poll_gaps_minutes in prop::collection::vec(0i64..2_000, 1..8),
     ) {
-        let Some(first_slot) = case.recurrence.next_after(case.now) else { return Ok(()) };
+        let Some(first_slot) = case.recurrence.next_after(case.now) else {
+            return Err(TestCaseError::reject("the schedule has no further slot"));
+        };
         let (mut next_slot, mut now, mut sent_slots, mut missed_count) = (Some(first_slot), case.now, Vec::new(), 0);
         for minutes in poll_gaps_minutes {
             now.0 += minutes * MINUTE_MS + minutes % 7 * 1_000;

@@ -181,10 +181,14 @@ fn the_stored_form_never_changes() {
 }
 
 proptest! {
+    // Few random inputs decode, and only those count as cases.
+    #![proptest_config(ProptestConfig { max_global_rejects: 200_000, ..ProptestConfig::default() })]
+
     #[test]
-    fn decoded_runs_round_trip(tail in prop::collection::vec(prop_oneof![0_u8..8, any::<u8>()], 0..24)) {
-        if let Some(run) = RunState::from_bytes(&[&[1_u8][..], &tail[..]].concat()) {
-            prop_assert_eq!(RunState::from_bytes(&run.to_bytes()), Some(run));
-        }
+    fn decoded_runs_round_trip(tail in prop::collection::vec(prop_oneof![4 => 0_u8..8, 1 => any::<u8>()], 0..24)) {
+        let Some(run) = RunState::from_bytes(&[&[1_u8][..], &tail[..]].concat()) else {
+            return Err(TestCaseError::reject("the bytes do not decode"));
+        };
+        prop_assert_eq!(RunState::from_bytes(&run.to_bytes()), Some(run));
     }
 }
