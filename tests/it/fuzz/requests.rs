@@ -1,5 +1,8 @@
 //! Fuzzes caller input: requests and events.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use belfry::config::{Config, ConfigSources};
 use belfry_core::ports::events::ReceivedMessage;
 use belfry_request::canonical::to_canonical_json;
@@ -28,6 +31,8 @@ fn accepted_json_is_valid_for_serde_and_has_one_canonical_form() {
 #[test]
 fn a_notification_and_its_duplicate_are_accepted_or_refused_alike() {
     let (server, mut key_counter) = (LiveServer::start(tokio::runtime::Runtime::new().unwrap(), "", &[]), 0);
+    let was_any_accepted = Arc::new(AtomicBool::new(false));
+    let accepted_flag = was_any_accepted.clone();
     fuzz("request", 300, move |body| {
         key_counter += 1;
         let [first_response, duplicate_response] = [(); 2].map(|()| {
@@ -48,9 +53,11 @@ fn a_notification_and_its_duplicate_are_accepted_or_refused_alike() {
                 (first_response.0, &first_response.1["id"], &first_response.1["code"]),
                 (duplicate_response.0, &duplicate_response.1["id"], &duplicate_response.1["code"])
             );
+            accepted_flag.fetch_or(first_response.0 == 202, Ordering::Relaxed);
         }
         first_response.0 == 202 || first_response.0 == 503
     });
+    assert!(was_any_accepted.load(Ordering::Relaxed), "no request and its duplicate were accepted");
 }
 
 #[test]

@@ -146,6 +146,7 @@ fn a_workspace_token_reaches_nothing_of_another_workspace() {
     assert_eq!(read_other_data(), before);
 
     // Every other operation refuses the token.
+    let mut refused_count = 0;
     for (route, methods) in browser.server.get("/openapi.json")["paths"].as_object().unwrap() {
         let path = route.replace("{topic}", "1-rival").replace("{id}", "ann").replace("{recipient}", "ann");
         let path = path.replace("{device}", "phone");
@@ -159,9 +160,11 @@ fn a_workspace_token_reaches_nothing_of_another_workspace() {
                     401,
                     "{method} {route}"
                 );
+                refused_count += 1;
             }
         }
     }
+    assert!(refused_count > 0, "found no other operation that needs a key");
 }
 
 #[test]

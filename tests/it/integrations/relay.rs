@@ -49,7 +49,8 @@ with smtplib.SMTP('127.0.0.1', int(port), timeout=60) as s:
 fn every_recipient_gets_the_original_headers_once_and_nobody_sees_bcc() {
     let (server, relay) = start();
     stdout_of(python(SMTPLIB_SCRIPT).args([server.smtp_address().port().to_string(), KEY.to_owned()]));
-    assert!(list_notifications(&server).iter().all(|notification| notification["repeats"] == 1));
+    let notifications = list_notifications(&server);
+    assert!(!notifications.is_empty() && notifications.iter().all(|notification| notification["repeats"] == 1));
     let emails = wait_for_emails(&relay, 143);
     let mut recipients: Vec<_> = emails.iter().map(|email| email.to.join(" ")).collect();
     recipients.sort();

@@ -54,7 +54,11 @@ fn env_number(name: &str) -> Option<u64> {
 fn seeds(default_count: u64) -> std::ops::Range<u64> {
     match env_number("BELFRY_SIM_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..env_number("BELFRY_SIM_SEEDS").unwrap_or(default_count),
+        None => {
+            let count = env_number("BELFRY_SIM_SEEDS").unwrap_or(default_count);
+            assert!(count > 0, "BELFRY_SIM_SEEDS must be at least 1");
+            0..count
+        }
     }
 }
 

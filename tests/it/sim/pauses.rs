@@ -215,11 +215,9 @@ fn deliveries_of_a_paused_provider_are_not_claimed() {
     assert!(run.run_to_completion());
     assert_eq!(run.world.observations().violations, Vec::<String>::new());
     let resumed_at = started_at + Duration::from_secs(60);
-    assert!(
-        send_times(&run, "code")
-            .iter()
-            .all(|time| *time < started_at + PAUSE_PROPAGATION_DELAY + Duration::from_secs(6))
-    );
+    let code_times = send_times(&run, "code");
+    assert!(!code_times.is_empty(), "codes are exempt from the pause");
+    assert!(code_times.iter().all(|time| *time < started_at + PAUSE_PROPAGATION_DELAY + Duration::from_secs(6)));
     for class in ["receipt", "marketing"] {
         let times = send_times(&run, class);
         assert!(

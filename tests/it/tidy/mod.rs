@@ -93,7 +93,7 @@ fn no_two_api_schemas_share_a_name() {
 #[test]
 fn every_snapshot_belongs_to_a_test() {
     let mut snapshots = source::files(".snap");
-    snapshots.extend(source::files(".snap.new"));
+    snapshots.extend(source::optional_files_in("", ".snap.new"));
     assert_no_findings(&unused_files::find_stray_snapshots(&snapshots, &source::files(".rs")));
 }
 

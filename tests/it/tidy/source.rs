@@ -51,7 +51,14 @@ pub(super) fn files(suffix: &str) -> Vec<SourceFile> {
     files_in("", suffix)
 }
 
+/// Reads the matching files below `folder`, and fails if there are none: a rule would then check nothing.
 pub(super) fn files_in(folder: &str, suffix: &str) -> Vec<SourceFile> {
+    let files = optional_files_in(folder, suffix);
+    assert!(!files.is_empty(), "no file below {ROOT}/{folder} ends with {suffix}");
+    files
+}
+
+pub(super) fn optional_files_in(folder: &str, suffix: &str) -> Vec<SourceFile> {
     let mut files = Vec::new();
     collect_files(&Path::new(ROOT).join(folder), suffix, &mut files);
     files.sort_by(|left, right| left.path.cmp(&right.path));

@@ -136,6 +136,7 @@ async fn header_injection_is_refused() {
         let mut body = email_request();
         body["content"][member] = value;
         let pointers = error_pointers(&app, &body).await;
+        assert!(!pointers.is_empty(), "{member}");
         assert!(pointers.iter().all(|pointer| pointer.starts_with(&format!("/content/{member}"))), "{pointers:?}");
     }
     let mut body = email_request();

@@ -117,6 +117,7 @@ fn rate_limited_operations_document_the_rate_limit_headers() {
 fn every_reference_resolves() {
     let document = serde_json::to_value(document()).unwrap();
     let text = document.to_string();
+    assert!(text.contains("#/components"));
     for reference in text.split("#/components").skip(1) {
         let pointer = reference.split('"').next().unwrap();
         assert!(document["components"].pointer(pointer).is_some(), "{pointer}");

@@ -158,6 +158,7 @@ async fn a_changed_limit_applies_from_the_next_request() {
 #[test]
 fn openapi_documents_429_for_every_operation_that_needs_a_key() {
     let document = serde_json::to_value(document()).unwrap();
+    let mut keyed_count = 0;
     for (path, operations) in document["paths"].as_object().unwrap() {
         for (method, operation) in operations.as_object().unwrap() {
             let needs_key = operation["security"]
@@ -165,6 +166,8 @@ fn openapi_documents_429_for_every_operation_that_needs_a_key() {
                 .is_some_and(|schemes| schemes.iter().any(|scheme| scheme.get("key").is_some()));
             let response_429 = resolve(&document, &operation["responses"]["429"]);
             assert_eq!(needs_key, response_429["headers"]["Retry-After"].is_object(), "{method} {path}");
+            keyed_count += usize::from(needs_key);
         }
     }
+    assert!(keyed_count > 0, "no operation needs a key");
 }

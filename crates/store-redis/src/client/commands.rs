@@ -186,6 +186,7 @@ mod tests {
 
     #[test]
     fn every_command_in_a_script_is_listed_as_required() {
+        let mut call_count = 0;
         for script in Scripts::new().all() {
             let calls = ["call('", "call_chunked('"].into_iter().flat_map(|start| script.text().split(start).skip(1));
             for call in calls {
@@ -196,8 +197,10 @@ mod tests {
                     "{} calls {command}",
                     script.name
                 );
+                call_count += 1;
             }
         }
+        assert!(call_count > 0, "found no calls in the scripts");
     }
 
     #[test]

@@ -87,7 +87,9 @@ fn an_answer_that_decides_no_row_is_reported() {
 fn each_listed_key_answers_its_value() {
     let cells = ["", "2027-01-05", "a, b: c=d", "✗", "ann@example.com", "*"];
     let name = "Newsletter: status";
-    for value in survey(&column(name, &[]).unwrap(), cells).values(|_, _| Effect::Send) {
+    let values = survey(&column(name, &[]).unwrap(), cells).values(|_, _| Effect::Send);
+    assert!(!values.is_empty());
+    for value in values {
         let answered = column(name, &[&format!("{}=unsubscribed", value.key)]).unwrap();
         let opted_out = cells.iter().filter(|cell| answered.read(cell) == Unsubscribed).count() as u64;
         let expected = if value.value == "(other)" { 5 } else { 1 };

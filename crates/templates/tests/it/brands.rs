@@ -55,6 +55,7 @@ fn every_built_in_template_shows_the_brand_instead_of_the_sender_variable() {
 #[test]
 fn markup_in_brand_values_is_escaped() {
     let catalog = TemplateCatalog::built_in().unwrap();
+    assert!(catalog.names().next().is_some());
     for name in catalog.names() {
         for logo_url in [None, acme_brand().logo_url] {
             let brand = Brand {

@@ -114,6 +114,7 @@ fn order_shipped_renders_with_only_the_order_field() {
 #[test]
 fn built_in_emails_are_well_formed_html() {
     let catalog = TemplateCatalog::built_in().unwrap();
+    assert!(catalog.names().next().is_some());
     for name in catalog.names() {
         let inputs = template_inputs(&catalog, name, None, catalog.sample(name, None).unwrap());
         let html = render_email(&catalog, &inputs).html.unwrap();

@@ -89,6 +89,7 @@ fn a_message_accepted_under_the_first_rules_renders_as_it_did() {
 
 #[test]
 fn every_built_in_template_treats_a_null_field_as_a_missing_one() {
+    let mut rendered_count = 0;
     let catalog = TemplateCatalog::built_in().unwrap();
     for name in catalog.names() {
         let sample: Value = serde_json::from_str(catalog.sample(name, None).unwrap()).unwrap();
@@ -103,9 +104,11 @@ fn every_built_in_template_treats_a_null_field_as_a_missing_one() {
                 });
                 // A loop over null is empty, even if the list is required.
                 assert!(actual == expected || (sample[field].is_array() && expected.is_none()), "{name}: {field}");
+                rendered_count += usize::from(expected.is_some());
             }
         }
     }
+    assert!(rendered_count > 0, "no template renders without one of its fields");
 }
 
 #[test]

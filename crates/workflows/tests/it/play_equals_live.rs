@@ -190,7 +190,7 @@ fn the_generator_makes_every_kind_of_step_and_every_field_of_a_delay() {
     for seed in seeds() {
         record_usage(&random_workflow(&mut SplitMix64(seed)).1.definition, &mut usage);
     }
-    assert!(usage.values().all(|is_used| *is_used), "{usage:?}");
+    assert!(!usage.is_empty() && usage.values().all(|is_used| *is_used), "{usage:?}");
 }
 
 #[tokio::test(start_paused = true)]

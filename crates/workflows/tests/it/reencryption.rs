@@ -9,16 +9,19 @@ use belfry_domain::Key;
 
 use crate::harness::{Harness, MINUTE, counts, delay, owner, send, to};
 
-/// Re-encrypts all records with the first of `keys`.
-pub async fn reencrypt(harness: &Harness, keys: &str) {
+/// Re-encrypts all records with the first of `keys`, and returns how many had another key.
+pub async fn reencrypt(harness: &Harness, keys: &str) -> usize {
     let store = &harness.store;
     let vault = Vault::new(store.clone(), harness.clock.clone(), keys, &[7; 32]);
     let page = store.scan(Collection::Records, ScanCursor::default(), 100).await.unwrap();
+    let mut reencrypted_count = 0;
     for entry in page.entries.into_iter().filter(|entry| vault.is_from_other_key(&entry.stamp)) {
         let key = Key::from_bytes(entry.id.clone().try_into().unwrap());
         let body = vault.reencrypt(&store.get_records(vec![key]).await.remove(0).unwrap()).unwrap();
         assert_eq!(store.rewrite(Collection::Records, entry, body.into()).await, Ok(true));
+        reencrypted_count += 1;
     }
+    reencrypted_count
 }
 
 #[tokio::test(start_paused = true)]
@@ -29,7 +32,7 @@ async fn leased_work_finishes_without_waiting_for_its_lease() {
         let waking = harness.start("waking", &to(&["ann"])).await;
         tokio::time::advance(MINUTE).await;
         let starting = harness.trigger("starting", &to(&["ann"])).await;
-        reencrypt(&harness, "old\nnew").await;
+        assert!(reencrypt(&harness, "old\nnew").await > 0);
         let work = harness.advance_time(std::time::Duration::ZERO);
         if harness.records.stall.interrupt(work, call_number, reencrypt(&harness, "new\nold")).await.is_none() {
             return assert!(call_number > 2);

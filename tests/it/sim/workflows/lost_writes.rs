@@ -63,6 +63,7 @@ fn a_lost_notification_is_replaced_even_if_its_step_is_recorded_after_the_failov
 /// No facts are replayed here, so cancellations may be lost, and batches may close with other items.
 #[test]
 fn a_record_store_that_loses_writes_repeats_no_step_outside_a_batch() {
+    let mut message_count = 0;
     for seed in crate::sim::seeds(sized(6, 60)) {
         let mut plan = random_plan(seed, None);
         plan.two_stores.as_mut().unwrap().lost_transaction_count = 1 << (seed % 6);
@@ -72,8 +73,10 @@ fn a_record_store_that_loses_writes_repeats_no_step_outside_a_batch() {
                 let is_inconsistent = matches!(rule, Rule::Delivery | Rule::CountersMatch | Rule::EveryRunEnds);
                 assert!(!is_repeated_step && !is_inconsistent, "seed {seed}: {rule:?}: {detail}");
             }
+            message_count += oracle.messages.len();
         });
     }
+    assert!(message_count > 0);
 }
 
 /// Describes how the notifications of the plans end, and how often each reaches its recipient.

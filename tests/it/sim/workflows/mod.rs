@@ -130,7 +130,8 @@ fn list_interruption_points(plan: WorkflowPlan) -> Vec<Point> {
 fn interrupt_at_each_store_call(plan: &WorkflowPlan, interruption: Interruption, mut inspect: impl FnMut(&Oracle<'_>)) {
     let is_chosen = |point: &Point| *point == Point::BeforeCall || interruption == Interruption::Error;
     let is_large = plan.triggers.iter().any(|trigger| trigger.topics.contains(&plan::LARGE_TOPIC));
-    let points = (1..).zip(list_interruption_points(plan.clone())).filter(|(_, point)| is_chosen(point));
+    let mut points = (1..).zip(list_interruption_points(plan.clone())).filter(|(_, point)| is_chosen(point)).peekable();
+    assert!(points.peek().is_some(), "the plan makes no store call");
     for (point, _) in points.step_by(if is_large { sized(3, 1) } else { 1 }) {
         simulate(WorkflowPlan { interruption: Some((point, interruption)), ..plan.clone() }, |oracle| {
             assert_no_violations(oracle, &format!("{interruption:?} at point {point}"));
@@ -190,9 +191,12 @@ fn the_same_seed_reproduces_the_same_workflow_run() {
 #[test]
 fn a_worker_killed_at_any_store_call_strands_no_run_and_repeats_no_send() {
     let reminder = PlannedTrigger { kind: WorkflowKind::Reminder, ..PlannedTrigger::large("reminder", TRIGGER_TIME) };
+    let mut run_count = 0;
     interrupt_at_each_store_call(&WorkflowPlan::new(1, 1, vec![reminder]), Interruption::Crash, |oracle| {
         assert!(oracle.runs.values().all(|run| run.state.end() == Some(RunEnd::Completed)));
+        run_count += oracle.runs.len();
     });
+    assert!(run_count > 0);
 }
 
 #[test]

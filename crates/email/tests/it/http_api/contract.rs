@@ -191,7 +191,9 @@ async fn a_refusal_with_an_unknown_cause_is_reported_as_unrecognised_and_redacte
 async fn a_quoted_api_key_is_masked() {
     let text = format!("bad key {API_KEY}");
     let body = json!({"message": text, "Message": text, "errors": [{"message": text}]});
-    for case in cases().into_iter().filter(|case| (case.settings)().get("api_key").is_some()) {
+    let cases_with_key = Vec::from_iter(cases().into_iter().filter(|case| (case.settings)().get("api_key").is_some()));
+    assert!(!cases_with_key.is_empty());
+    for case in cases_with_key {
         let (outcome, _) = case.exchange(&outgoing_email(plain_email()), ApiReply::json(401, &body)).await;
         assert_eq!(outcome.reason().detail.as_deref(), Some("401 bad key …"), "{}", case.kind);
     }

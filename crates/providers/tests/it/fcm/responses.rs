@@ -38,6 +38,7 @@ async fn fcm_receives_the_expected_message_over_either_protocol() {
             },
             "token": DEVICE_TOKEN,
         });
+        assert_eq!(accepted_pushes.len(), 3, "{alpn:?}");
         assert!(accepted_pushes.iter().all(|push| push.message == expected), "{accepted_pushes:?}");
         // In production the token endpoint is a separate server from FCM; here they happen to be the same.
         assert_eq!(fixture.sim.with_log(|log| (log.token_request_count, log.connection_count)), (1, 1));

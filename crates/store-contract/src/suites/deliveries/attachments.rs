@@ -8,7 +8,7 @@ use belfry_domain::{Delivery, NotificationId, State};
 
 use super::purge::{CONTENT_RETENTION_MS, purge};
 use crate::fixture::{DEDUP_WINDOW_MS, claim_request, ended, intent_for, notification_id};
-use crate::harness::Harness;
+use crate::harness::{Harness, in_a_file, in_redis, in_valkey_with_fsync};
 use crate::moved::Archive;
 use crate::suites::on_every_record_store;
 
@@ -18,10 +18,7 @@ on_every_record_store!(
     content_is_deleted_with_its_last_reference,
     purging_a_record_releases_the_content_it_still_references,
     a_duplicate_adds_no_content_reference,
-    attachments_are_not_shared_between_owners;
-    without history:
-    // This test edits the live store's tables directly.
-    externally_deleted_content_is_stored_again_and_purged_once,
+    attachments_are_not_shared_between_owners,
 );
 
 const CONTENT_LEN: usize = 70_000;
@@ -196,16 +193,22 @@ async fn attachments_are_not_shared_between_owners(h: Harness) {
     assert!(!is_attachment_stored(&h, &intents[0], 0).await && is_attachment_stored(&h, &intents[1], 0).await);
 }
 
+/// Runs only on the stores that a test can edit directly.
+#[tokio::test]
+async fn externally_deleted_content_is_stored_again_and_purged_once() {
+    for harness in [in_a_file(), in_redis(), in_valkey_with_fsync()] {
+        check_external_deletion(harness).await;
+    }
+}
+
 /// After content is deleted externally, the next accept stores it again, and purging the earlier notification does not
 /// delete the new copy.
-async fn externally_deleted_content_is_stored_again_and_purged_once(h: Harness) {
+async fn check_external_deletion(h: Harness) {
     let mut keys = same_shard_keys("acme");
     let first_intent = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
     let second_intent = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
     h.create(first_intent.clone()).await;
-    if !h.delete_attachments() {
-        return;
-    }
+    assert!(h.delete_attachments(), "the store cannot be edited");
     assert!(!is_attachment_stored(&h, &first_intent, 0).await);
     finish_all(&h, 1).await;
     h.clock.step(CONTENT_RETENTION_MS);

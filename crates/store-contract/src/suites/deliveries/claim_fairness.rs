@@ -61,6 +61,7 @@ async fn tenants_are_served_round_robin_across_claims(h: Harness) {
         let claims = h.claim_batch(claim_request(nonce, 1)).await.claims;
         served_tenants.extend(tenants_of(&claims).into_iter().map(str::to_owned));
     }
+    assert_eq!(served_tenants.len(), 12);
     for round in served_tenants.chunks(3) {
         let mut round = round.to_vec();
         round.sort();

@@ -29,6 +29,7 @@ async fn a_record_is_found_by_each_of_its_deliveries(h: Harness) {
     h.create(intent_for(&h, "j", "acme", 3)).await;
     h.create(intent_for(&h, "k", "acme", 3)).await;
     let record = h.load_record("k").await.unwrap();
+    assert_eq!(record.deliveries.len(), 3);
     for delivery in &record.deliveries {
         assert_eq!(h.records().read_by_delivery(&acme(), delivery.id).await.unwrap().as_ref(), Some(&record));
     }
