@@ -104,8 +104,9 @@ impl Bug {
     /// that its test prints with `--no-capture`.
     const fn first_seed(self) -> u64 {
         match self {
-            Self::FanOutAdvancedFirst | Self::SplitTransaction => 3,
-            Self::ReplacedWithoutCommit => 5,
+            Self::NoHoldAfterRestore | Self::RestoredWaitGoesOn => 2,
+            Self::FanOutAdvancedFirst | Self::SplitTransaction | Self::ErasureNotReplayed => 3,
+            Self::ReplacedWithoutCommit | Self::UnmarkedItems | Self::WorkBeforeReplay => 5,
             Self::SequenceWrittenWithoutVersionCheck => 6,
             Self::ReservationPerAttempt | Self::RunWrittenWithoutVersionCheck => 7,
             Self::NoFence => 9,
@@ -114,6 +115,7 @@ impl Bug {
             Self::NoAttemptMark => 24,
             Self::WakeOnlyAfterFact => 26,
             Self::NoErasureMarker => 31,
+            Self::EventReplayedAsNew => 58,
             _ => 0,
         }
     }

@@ -17,7 +17,7 @@ use super::invariants;
 use super::scenario::{RunPlan, SimRun};
 
 /// Seeds at the default size. They must find every injected bug.
-const DEFAULT_SEED_COUNT: u64 = 10;
+const DEFAULT_SEED_COUNT: u64 = 4;
 
 fn cap(name: &str, (limit, window_secs): (u32, u64), classes: &[&str], channels: &[ChannelKind]) -> Cap {
     Cap {

@@ -248,9 +248,8 @@ fn a_digest_contains_the_data_of_all_its_items_oldest_first() {
 
 #[test]
 fn building_a_digest_without_marking_its_items_as_merged_is_detected() {
-    let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
-        let (_, violations) = run_and_check(chaos_plan(*seed, Some(Bug::UnmarkedItems)));
+    Bug::UnmarkedItems.find_seed(DEFAULT_SEED_COUNT, |seed| {
+        let (_, violations) = run_and_check(chaos_plan(seed, Some(Bug::UnmarkedItems)));
         violations.iter().any(|violation| violation.contains("recorded digest is None"))
     });
-    assert!(detecting_seed.is_some(), "no seed found the bug");
 }

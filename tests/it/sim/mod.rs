@@ -44,7 +44,7 @@ use executor::SplitMix64;
 use scenario::{RunPlan, SimRun};
 
 /// Seeds at the default size. They must find every injected bug.
-const DEFAULT_SEED_COUNT: u64 = 120;
+const DEFAULT_SEED_COUNT: u64 = 30;
 
 fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()

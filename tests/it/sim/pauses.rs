@@ -148,11 +148,10 @@ fn nothing_paused_is_sent_despite_crashes_stalls_and_lost_replies() {
 
 #[test]
 fn treating_an_unavailable_store_as_unpaused_is_detected() {
-    let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
-        let (plan, periods) = chaos_plan(*seed, Some(Bug::UnavailableIsUnpaused));
+    Bug::UnavailableIsUnpaused.find_seed(DEFAULT_SEED_COUNT, |seed| {
+        let (plan, periods) = chaos_plan(seed, Some(Bug::UnavailableIsUnpaused));
         run_and_check(plan, &periods).1.iter().any(|violation| violation.starts_with("called"))
     });
-    assert!(detecting_seed.is_some(), "no seed found the bug");
 }
 
 /// Returns the sorted virtual times at which a class's messages were sent.

@@ -195,10 +195,9 @@ fn each_occurrence_is_sent_once_despite_crashes_lost_replies_and_clock_jumps() {
 
 #[test]
 fn advancing_a_schedule_before_sending_is_detected() {
-    let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
-        !run_and_check(chaos_plan(*seed, Some(Bug::ScheduleAdvancedFirst)), sample_schedules).1.is_empty()
+    Bug::ScheduleAdvancedFirst.find_seed(DEFAULT_SEED_COUNT, |seed| {
+        !run_and_check(chaos_plan(seed, Some(Bug::ScheduleAdvancedFirst)), sample_schedules).1.is_empty()
     });
-    assert!(detecting_seed.is_some(), "no seed found the bug");
 }
 
 /// Crashes the only node before each poll, in a run with a single occurrence.
