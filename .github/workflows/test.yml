@@ -15,10 +15,27 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        tier:
+          - default
+          - api
+          - channels
+          - clients
+          - compat
+          - crash
+          - dashboard
+          - events
+          - operations
+          - recovery
+          - simulation
+          - stores
+          - workflows
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian
-      - run: docker exec debian scripts/test
+      - run: docker exec debian scripts/test ${{ matrix.tier }}
