@@ -8,6 +8,7 @@ mod brands;
 mod chat;
 mod cli;
 mod clients;
+mod concurrently;
 mod config;
 mod dashboard;
 mod destinations;

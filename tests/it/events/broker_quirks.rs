@@ -19,6 +19,7 @@ use super::{
     ROUTE, event_count, login_event, notification_count, publish, redis_store_config, source_config, source_metric,
     start_node, wait_for, wait_for_readiness_detail,
 };
+use crate::concurrently::for_each_concurrently;
 use crate::server::{LiveServer, on_two_nodes};
 
 /// Starts a node with one reader that has received event 1 but cannot store it.
@@ -38,7 +39,8 @@ fn start_stuck_node(url: &str, store: &RedisServer) -> LiveServer {
 
 #[test]
 fn an_event_still_being_processed_is_not_redelivered_to_another_reader() {
-    for broker_kind in ["nats", "redis", "postgres"] {
+    let broker_kinds = ["nats", "redis", "postgres"];
+    for_each_concurrently(broker_kinds, |broker_kind| {
         let (broker, store) = (Broker::start(broker_kind, |port| port), RedisServer::start_default());
         let server = start_stuck_node(&broker.url(), &store);
         wait_elapsed(Duration::from_secs(4));
@@ -48,7 +50,7 @@ fn an_event_still_being_processed_is_not_redelivered_to_another_reader() {
         store.query::<()>(&["CONFIG", "SET", "maxmemory", "0"]);
         wait_for_readiness_detail(&server, "\"s: lag 0\"");
         assert_eq!(notification_count(&server), 2, "{broker_kind}");
-    }
+    });
 }
 
 #[test]

@@ -11,6 +11,7 @@ use tokio::runtime::Runtime;
 
 use super::dead_letters::email_request;
 use super::{redis_store_config, wait_for_readiness_detail};
+use crate::concurrently::for_each_concurrently;
 use crate::server::LiveServer;
 
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
@@ -21,7 +22,8 @@ const VERIFY_SCRIPT: &str = "import sys, standardwebhooks\n\
 #[test]
 fn unconfirmed_sink_events_survive_a_restart_and_do_not_block_others() {
     let redis_server = RedisServer::start_default();
-    for store_config in [None, Some(redis_store_config(&redis_server))] {
+    let store_configs = [None, Some(redis_store_config(&redis_server))];
+    for_each_concurrently(store_configs, |store_config| {
         let runtime = Runtime::new().unwrap();
         let [old_stub, new_stub] = [(); 2].map(|()| HttpStub::start(&runtime));
         let config = |url: &str| {
@@ -55,7 +57,7 @@ fn unconfirmed_sink_events_survive_a_restart_and_do_not_block_others() {
         retry.respond(200, &json!({}));
         wait_for_readiness_detail(&node, "\"o: lag 0\"\"others: lag 0\"");
         new_stub.assert_no_requests();
-    }
+    });
 }
 
 #[test]

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::{TIMEOUT, email_request, record_exists, with_field};
+use crate::concurrently::for_each_concurrently;
 use crate::server::{LiveServer, on_two_nodes};
 
 /// Configuration that purges records quickly. Its first key is appended to the `[engine]` section.
@@ -44,7 +45,8 @@ pub(super) fn archived_records(folder: &Path) -> Vec<Value> {
 #[test]
 fn records_are_purged_only_after_the_archive_becomes_writable() {
     let redis = RedisServer::start_default();
-    for store_config in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+    let store_configs = [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))];
+    for_each_concurrently(store_configs, |store_config| {
         let config = format!("{FAST_PURGE_CONFIG}[archive]\npath = '{{dir}}/archive'\nrotate_after = '1s'\n");
         let block_archive_dir = |dir: &tempfile::TempDir| fs::write(dir.path().join("archive"), "").unwrap();
         let server =
@@ -77,7 +79,7 @@ fn records_are_purged_only_after_the_archive_becomes_writable() {
             server.metrics().contains("belfry_archive_failing 0").then_some(())
         });
         assert!(server.metrics().contains("belfry_archived_records_total 1"));
-    }
+    });
 }
 
 #[test]
@@ -187,7 +189,8 @@ fn invalid_archive_and_reconcile_settings_are_reported_with_their_keys() {
 #[test]
 fn a_node_without_the_archive_keeps_expired_records_until_it_is_abandoned() {
     let redis = RedisServer::start_default();
-    for store_config in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+    let store_configs = [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))];
+    for_each_concurrently(store_configs, |store_config| {
         let with_archive = "[archive]\npath = '{dir}/archive'\n";
         let mut server = LiveServer::start_with(Runtime::new().unwrap(), store_config.as_deref(), with_archive, |_| ());
         let body = email_request(&json!({"recipient": "ann", "email": "ann+sim-delivered@example.com"}), "Hello");
@@ -204,5 +207,5 @@ fn a_node_without_the_archive_keeps_expired_records_until_it_is_abandoned() {
 
         server.restart(&format!("{FAST_PURGE_CONFIG}[archive]\nabandoned = true\n"));
         wait_until("the record is purged", TIMEOUT, || (!record_exists(&server, &id)).then_some(()));
-    }
+    });
 }

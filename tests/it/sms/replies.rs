@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::twilio_app::{AUTH_TOKEN, CODE_SENDER, MAIN_SENDER, PUBLIC_URL, TwilioApp, compute_signature};
 use super::{ANN_PHONE, expect_final_state, sms_request};
+use crate::concurrently::for_each_concurrently;
 
 const BOB_PHONE: &str = "+46707654321";
 const SQLITE: &str = "store.sqlite.path = '{dir}/belfry.db'\n";
@@ -108,7 +109,8 @@ fn summaries(events: &[Value]) -> Value {
 #[test]
 fn a_reply_survives_a_restart_and_is_published_once_with_the_last_message_that_arrived() {
     let redis = RedisServer::start_default();
-    for store in [SQLITE.to_owned(), format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url())] {
+    let stores = [SQLITE.to_owned(), format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url())];
+    for_each_concurrently(stores, |store| {
         let mut replies = Replies::start(&store).add_sinks();
         let ann = json!({"recipient": "ann", "phone": ANN_PHONE});
         replies.send("booking-1", &ann);
@@ -136,7 +138,7 @@ fn a_reply_survives_a_restart_and_is_published_once_with_the_last_message_that_a
         replies.reply("SM1", ANN_PHONE, MAIN_SENDER, "C, see you on Thursday");
         assert_eq!(replies.stored_texts(ANN_PHONE), [""; 0], "a late repeat stores nothing");
         assert_eq!(replies.publish(), [""; 0]);
-    }
+    });
 }
 
 #[test]
