@@ -48,11 +48,8 @@ impl EngineState {
         }
         let rendered = self.deps.renderer.render(delivery, claim.inputs.as_ref()?).await.ok();
         // A message that cannot be rendered now stays with its provider.
-        Some(
-            rendered
-                .map(|rendered| policy.capable_routes(peers, &rendered.message, &rendered.address))
-                .unwrap_or_default(),
-        )
+        let capable = rendered.map(|rendered| policy.capable_routes(peers, &rendered.message, &rendered.address));
+        Some(capable.unwrap_or_default())
     }
 
     fn latency_statuses(&self) -> MutexGuard<'_, BTreeMap<String, LatencyStatus>> {
@@ -125,12 +122,10 @@ impl Failover<'_> {
         let fail_over_or_defer = || self.with_failover(deferral.clone(), FailoverCause::CircuitOpen);
         match engine.health.allowance(provider, engine.deps.clock.monotonic()) {
             CallAllowance::Blocked { .. } => Err(fail_over_or_defer()),
-            CallAllowance::Trial => engine
-                .failover
-                .trial_slots
-                .try_acquire_exclusive(&delivery.lane)
-                .map(Some)
-                .ok_or_else(fail_over_or_defer),
+            CallAllowance::Trial => {
+                let trial_slot = engine.failover.trial_slots.try_acquire_exclusive(&delivery.lane);
+                trial_slot.map(Some).ok_or_else(fail_over_or_defer)
+            }
             CallAllowance::Unlimited | CallAllowance::AtMost(_)
                 if !peers.is_empty() && engine.is_deprioritized(provider, peers) && !delivery.maybe_sent =>
             {
@@ -186,12 +181,8 @@ impl Failover<'_> {
             self.peers.iter().find(|peer| peer.provider == provider).and_then(|peer| peer.slow_after)
         {
             let now = self.engine.deps.clock.monotonic();
-            self.engine
-                .latency_statuses()
-                .entry(provider.to_owned())
-                .or_default()
-                .slowness
-                .record(duration > slow_after, now);
+            let mut statuses = self.engine.latency_statuses();
+            statuses.entry(provider.to_owned()).or_default().slowness.record(duration > slow_after, now);
         }
     }
 

@@ -1,12 +1,12 @@
-//! Takes one claim from its start to its recorded result. [`run`] and [`send`] show the whole order:
+//! Takes one claim from its start until its result is settled, which means written to the store under the claim's fence.
 //!
-//! | Class | Order | A crash during the call |
+//! | Class | Order | After a crash during the call |
 //! |---|---|---|
-//! | At least once | admit, prepare, call, record the result | The message is sent again |
-//! | At most once | admit, prepare, record the attempt, call, record the result | The message is not sent again |
+//! | At least once (`SendThenRecord`) | admit, prepare, check again, call, settle | Sent again |
+//! | At most once (`RecordThenSend`) | admit, prepare, **mark as attempted**, check again, call, settle | Never sent again |
 //!
-//! Each stage is a type that holds what it has acquired: [`Admitted`], [`Prepared`] and [`Called`]. A step that rules
-//! out the call returns, as its error, the event to settle instead. Dropping a stage releases its slots and reservations.
+//! Each stage is a type that holds its slots and reservations until it is dropped: [`Admitted`] (the message may be
+//! sent now), [`Prepared`] (it is rendered and addressed) and [`Called`]. An error is what to do instead of calling.
 //!
 //! Hundreds of attempts wait at once, and each future is as large as its largest step. The provider call and rarely
 //! used steps are boxed so that the futures do not evict each other from the CPU caches.
@@ -81,6 +81,7 @@ async fn send(
             SendOrder::RecordThenSend => attempt.engine.mark_attempted(claimed).await?,
             SendOrder::SendThenRecord => {}
         }
+        // If this check stops the call, settling its event also clears the mark.
         prepared.pre_send_check(&claimed.delivery, rate_permit).await?;
         let called = Called::new(&mut prepared, &claimed.delivery).await;
         Ok(called.into_event().await)

@@ -22,7 +22,9 @@ pub(crate) struct Task {
     pub claim: Box<Claim>,
     pub consent: ConsentLookup,
     pub lease_guard: LeaseGuard,
+    /// One of the lane's limited number of claims.
     pub permit: ClaimPermit,
+    /// One call under the provider's rate limit, if it has one.
     pub rate_permit: Option<RatePermit>,
 }
 

@@ -121,10 +121,9 @@ impl PushCall<'_> {
             self.engine.tokens.remember_quarantined(provider, self.owner(), dead_token.clone(), deps.clock.monotonic());
         }
         match deps.recipients.invalidate_token(&self.owner(), &dead_token).await {
-            Ok(status_changed) => self.engine.emit_provider_event(
-                provider,
-                ProviderEvent::TokenRefused { rejection, is_stored_device: status_changed },
-            ),
+            Ok(is_stored_device) => {
+                self.engine.emit_provider_event(provider, ProviderEvent::TokenRefused { rejection, is_stored_device });
+            }
             Err(error) => deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "bury", error }),
         }
         let in_spike = may_be_misconfigured && self.engine.health.is_open_for_tokens(provider);
