@@ -44,6 +44,7 @@ pub mod store;
 pub mod suppressions;
 pub mod templates;
 pub mod topics;
+pub mod warnings;
 pub mod webhook_endpoints;
 pub mod workflows;
 

@@ -12,3 +12,4 @@ pub mod phone;
 pub mod recipient;
 pub mod rules;
 pub mod schema;
+pub mod warnings;

@@ -1,0 +1,101 @@
+//! Warnings about a request that succeeds, but probably does not do what its caller wants. They are returned in the
+//! `Belfry-Warning` header, use only data that the request has loaded anyway, and are never stored.
+
+use std::fmt;
+
+/// Keeps all the warnings of one route within the 4 KiB that proxies commonly allow for response headers.
+const MAX_MESSAGE_CHARS: usize = 400;
+
+macro_rules! warning_codes {
+    ($($variant:ident = $name:literal,)*) => {
+        /// Names are stable, and `docs/api.md` lists each of them.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum WarningCode {
+            $($variant,)*
+        }
+
+        impl WarningCode {
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            #[must_use]
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+        }
+    };
+}
+
+warning_codes! {
+    RequiredSuppressed = "required_suppressed",
+    SmsTooLong = "sms_too_long",
+    ContentNotRendered = "content_not_rendered",
+    CodeMayUseStoredAddress = "code_may_use_stored_address",
+    NoRecipientsLeft = "no_recipients_left",
+    DateWithoutLocalTime = "date_without_local_time",
+    ReplacedOtherWorkspace = "replaced_other_workspace",
+    UnsentMessagesKept = "unsent_messages_kept",
+    MissedRunsSkipped = "missed_runs_skipped",
+    SuppressionBlocksRequired = "suppression_blocks_required",
+    OptInRemoved = "opt_in_removed",
+    TopicBrandRemoved = "topic_brand_removed",
+    BrandOverridesSender = "brand_overrides_sender",
+}
+
+/// Displayed as one member of a Structured Field List (RFC 8941): `code; message="…"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Warning {
+    pub code: WarningCode,
+    pub message: String,
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}; message=\"", self.code.name())?;
+        for character in self.message.chars().take(MAX_MESSAGE_CHARS) {
+            match character {
+                '"' | '\\' => write!(formatter, "\\{character}")?,
+                ' '..='~' => write!(formatter, "{character}")?,
+                _ => formatter.write_str("?")?,
+            }
+        }
+        formatter.write_str("\"")
+    }
+}
+
+/// The warnings of one response. Only the first with each code is kept.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Warnings(Vec<Warning>);
+
+impl Warnings {
+    /// `message` says what is wrong and how to fix it. Clients log it, so it must contain no address or content.
+    pub fn add(&mut self, code: WarningCode, message: impl Into<String>) {
+        if self.0.iter().all(|warning| warning.code != code) {
+            self.0.push(Warning { code, message: message.into() });
+        }
+    }
+
+    pub fn merge(&mut self, other: Self) {
+        for Warning { code, message } in other.0 {
+            self.add(code, message);
+        }
+    }
+
+    #[must_use]
+    pub fn as_slice(&self) -> &[Warning] {
+        &self.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warning_is_escaped_ascii_of_bounded_length() {
+        let header = |message: &str| Warning { code: WarningCode::SmsTooLong, message: message.into() }.to_string();
+        assert_eq!(header("a \"b\", \\ é\r\n"), r#"sms_too_long; message="a \"b\", \\ ???""#);
+        assert_eq!(header(&"\"".repeat(1_000)), format!("sms_too_long; message=\"{}\"", "\\\"".repeat(400)));
+    }
+}
