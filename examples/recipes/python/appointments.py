@@ -9,6 +9,7 @@ from belfry_client import Belfry
 class Appointment:
     id: str
     version: int
+    change_id: str
     status: Literal["booked", "cancelled"]
     customer_id: str
     title: str
@@ -18,8 +19,9 @@ class Appointment:
 def appointment_changed(belfry: Belfry, appointment: Appointment) -> None:
     belfry.trigger(
         "appointment",
-        f"appointment-{appointment.id}/{appointment.version}",
+        f"appointment-{appointment.id}/{appointment.change_id}",
         to={"recipients": [appointment.customer_id]},
+        reference=f"appointment-{appointment.id}",
         cancel_key=f"appointment-{appointment.id}",
         replace=True,
         sequence=appointment.version,

@@ -8,6 +8,7 @@ from belfry_client import Belfry
 class Comment:
     id: str
     version: int
+    change_id: str
     status: Literal["posted", "deleted"]
     document_id: str
     document_title: str
@@ -24,9 +25,10 @@ def comment_changed(belfry: Belfry, comment: Comment) -> None:
         return
     belfry.trigger(
         "comment",
-        f"{cancel_key}/{comment.version}",
+        f"{cancel_key}/{comment.change_id}",
         to={"topics": [f"doc-{comment.document_id}"], "recipients": comment.mentioned_ids},
         actor=comment.author_id,
+        reference=cancel_key,
         cancel_key=cancel_key,
         replace=True,
         sequence=comment.version,

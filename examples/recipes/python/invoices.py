@@ -9,8 +9,10 @@ from belfry_client import Belfry
 class Invoice:
     id: str
     version: int
+    change_id: str
     status: Literal["failed", "paid", "void"]
     customer_id: str
+    payment_id: str  # The latest attempt to pay.
     cents: int
     currency: str
     pay_by: date
@@ -23,8 +25,9 @@ def invoice_changed(belfry: Belfry, invoice: Invoice) -> None:
     if invoice.status == "failed":
         belfry.trigger(
             "dunning",
-            f"{cancel_key}/{invoice.version}",
+            f"{cancel_key}/{invoice.change_id}",
             to={"recipients": [invoice.customer_id]},
+            reference=cancel_key,
             cancel_key=cancel_key,
             replace=True,
             sequence=invoice.version,
@@ -34,9 +37,10 @@ def invoice_changed(belfry: Belfry, invoice: Invoice) -> None:
     belfry.cancel_workflow("dunning", cancel_key, sequence=invoice.version)
     if invoice.status == "paid":
         belfry.send(
-            f"{cancel_key}/receipt",
-            class_="receipt",
+            f"{cancel_key}/receipt/{invoice.payment_id}",
+            category="billing",
             to={"recipient": invoice.customer_id},
+            reference=cancel_key,
             template="invoice_receipt",
             data=data,
         )

@@ -8,27 +8,32 @@ from belfry_client import Belfry
 class Order:
     id: str
     version: int
+    change_id: str
     status: Literal["placed", "shipped", "delivered", "cancelled"]
     customer_id: str
+    is_new: bool  # True only for the change that created the order.
 
 
 def order_changed(belfry: Belfry, order: Order) -> None:
+    reference = f"order-{order.id}"
     data = {"order": order.id, "status": order.status, "url": f"https://app.example/orders/{order.id}"}
-    if order.status == "placed":
+    if order.is_new:
         belfry.send(
-            f"order-{order.id}/placed",
+            f"{reference}/placed",
             class_="receipt",
             to={"recipient": order.customer_id},
+            reference=reference,
             template="order_confirmation",
             data=data,
         )
         return
     belfry.send(
-        f"order-{order.id}/{order.version}",
-        class_="transactional",
+        f"{reference}/{order.change_id}",
+        category="orders",
         to={"recipient": order.customer_id},
+        reference=reference,
         template="order_status",
         data=data,
-        collapse=f"order-{order.id}",
+        collapse=reference,
         version=order.version,
     )

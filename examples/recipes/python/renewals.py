@@ -1,5 +1,6 @@
 from dataclasses import dataclass
 from datetime import date
+from typing import Literal
 
 from belfry_client import Belfry
 
@@ -8,22 +9,26 @@ from belfry_client import Belfry
 class Subscription:
     id: str
     version: int
+    change_id: str
+    status: Literal["active", "cancelled"]
     customer_id: str
     plan: str
-    renews_on: date | None  # None once it is cancelled.
+    renews_on: date
 
 
 def subscription_changed(belfry: Belfry, subscription: Subscription) -> None:
     cancel_key = f"subscription-{subscription.id}"
-    if subscription.renews_on is None:
-        belfry.cancel_workflow("renewal", cancel_key, sequence=subscription.version)
-        return
     belfry.trigger(
         "renewal",
-        f"{cancel_key}/{subscription.version}",
+        f"{cancel_key}/{subscription.change_id}",
         to={"recipients": [subscription.customer_id]},
+        reference=cancel_key,
         cancel_key=cancel_key,
         replace=True,
         sequence=subscription.version,
-        data={"plan": subscription.plan, "renews_on": subscription.renews_on.isoformat()},
+        data={
+            "status": subscription.status,
+            "plan": subscription.plan,
+            "renews_on": subscription.renews_on.isoformat(),
+        },
     )

@@ -3,6 +3,7 @@ import type { Belfry } from "belfry-client";
 export interface Appointment {
   id: string;
   version: number;
+  changeId: string;
   status: "booked" | "cancelled";
   customerId: string;
   title: string;
@@ -10,8 +11,9 @@ export interface Appointment {
 }
 
 export async function appointmentChanged(belfry: Belfry, appointment: Appointment): Promise<void> {
-  await belfry.trigger("appointment", `appointment-${appointment.id}/${appointment.version}`, {
+  await belfry.trigger("appointment", `appointment-${appointment.id}/${appointment.changeId}`, {
     to: { recipients: [appointment.customerId] },
+    reference: `appointment-${appointment.id}`,
     cancel_key: `appointment-${appointment.id}`,
     replace: true,
     sequence: appointment.version,

@@ -3,6 +3,7 @@ import type { Belfry } from "belfry-client";
 export interface Comment {
   id: string;
   version: number;
+  changeId: string;
   status: "posted" | "deleted";
   documentId: string;
   documentTitle: string;
@@ -18,9 +19,10 @@ export async function commentChanged(belfry: Belfry, comment: Comment): Promise<
     await belfry.withdraw({ workflow: "comment", cancel_key: cancelKey, sequence: comment.version });
     return;
   }
-  await belfry.trigger("comment", `${cancelKey}/${comment.version}`, {
+  await belfry.trigger("comment", `${cancelKey}/${comment.changeId}`, {
     to: { topics: [`doc-${comment.documentId}`], recipients: comment.mentionedIds },
     actor: comment.authorId,
+    reference: cancelKey,
     cancel_key: cancelKey,
     replace: true,
     sequence: comment.version,

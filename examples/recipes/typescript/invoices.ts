@@ -3,8 +3,10 @@ import type { Belfry } from "belfry-client";
 export interface Invoice {
   id: string;
   version: number;
+  changeId: string;
   status: "failed" | "paid" | "void";
   customerId: string;
+  paymentId: string; // The latest attempt to pay.
   cents: number;
   currency: string;
   payBy: string; // A date, such as "2027-03-30".
@@ -15,8 +17,9 @@ export async function invoiceChanged(belfry: Belfry, invoice: Invoice): Promise<
   const url = `https://app.example/invoices/${invoice.id}`;
   const data = { invoice: invoice.id, cents: invoice.cents, currency: invoice.currency, url };
   if (invoice.status === "failed") {
-    await belfry.trigger("dunning", `${cancelKey}/${invoice.version}`, {
+    await belfry.trigger("dunning", `${cancelKey}/${invoice.changeId}`, {
       to: { recipients: [invoice.customerId] },
+      reference: cancelKey,
       cancel_key: cancelKey,
       replace: true,
       sequence: invoice.version,
@@ -26,7 +29,12 @@ export async function invoiceChanged(belfry: Belfry, invoice: Invoice): Promise<
   }
   await belfry.cancelWorkflow("dunning", cancelKey, { sequence: invoice.version });
   if (invoice.status === "paid") {
-    const to = { recipient: invoice.customerId };
-    await belfry.send(`${cancelKey}/receipt`, { class: "receipt", to, template: "invoice_receipt", data });
+    await belfry.send(`${cancelKey}/receipt/${invoice.paymentId}`, {
+      category: "billing",
+      to: { recipient: invoice.customerId },
+      reference: cancelKey,
+      template: "invoice_receipt",
+      data,
+    });
   }
 }

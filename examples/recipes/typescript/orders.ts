@@ -3,23 +3,27 @@ import type { Belfry } from "belfry-client";
 export interface Order {
   id: string;
   version: number;
+  changeId: string;
   status: "placed" | "shipped" | "delivered" | "cancelled";
   customerId: string;
+  isNew: boolean; // True only for the change that created the order.
 }
 
 export async function orderChanged(belfry: Belfry, order: Order): Promise<void> {
+  const reference = `order-${order.id}`;
   const to = { recipient: order.customerId };
   const data = { order: order.id, status: order.status, url: `https://app.example/orders/${order.id}` };
-  if (order.status === "placed") {
-    await belfry.send(`order-${order.id}/placed`, { class: "receipt", to, template: "order_confirmation", data });
+  if (order.isNew) {
+    await belfry.send(`${reference}/placed`, { class: "receipt", to, reference, template: "order_confirmation", data });
     return;
   }
-  await belfry.send(`order-${order.id}/${order.version}`, {
-    class: "transactional",
+  await belfry.send(`${reference}/${order.changeId}`, {
+    category: "orders",
     to,
+    reference,
     template: "order_status",
     data,
-    collapse: `order-${order.id}`,
+    collapse: reference,
     version: order.version,
   });
 }

@@ -1,5 +1,6 @@
 """The client and the helpers that every test uses. `with-belfry` sets the two variables."""
 
+import copy
 import itertools
 import os
 import time
@@ -14,6 +15,7 @@ belfry = Belfry(os.environ["BELFRY_SERVER"], os.environ["BELFRY_API_KEY"])
 
 WORKFLOWS = [workflow["name"] for workflow in belfry.paginate("/v1/workflows")]
 PHONES = {"ann": "+12025550111", "bob": "+12025550112", "cat": "+12025550113"}
+TIMESTAMP = 1_800_000_000_000
 
 
 class Change(Protocol):
@@ -70,6 +72,12 @@ def inbox(recipient: str) -> list[str]:
     return [f"{message['title']} | {message['body']}" for message in messages]
 
 
+def categories(reference: str) -> list[str]:
+    """The category, or else the class, of each notification with this reference."""
+    settle()
+    return sorted(found.category or found.class_ for found in belfry.search({"reference": reference}))
+
+
 def waiting(workflow: str) -> list[str]:
     """Each run that can still send, with the step at which it waits and the sequence of its trigger."""
     settle()
@@ -99,6 +107,14 @@ def in_every_order(job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -
             for change in order:
                 job(belfry, change)
             yield current
+
+
+def with_one_timestamp(job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -> None:
+    """Runs the job for each change in turn, with one timestamp as the version of all, and then repeats the first."""
+    for change in map(copy.copy, [*changes, changes[0]]):
+        change.version = TIMESTAMP
+        job(belfry, change)
+        settle()
 
 
 class FailingTransport(httpx.HTTPTransport):

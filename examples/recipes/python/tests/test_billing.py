@@ -5,25 +5,30 @@ from invoices import Invoice, invoice_changed
 from renewals import Subscription, subscription_changed
 
 from .support import (
+    TIMESTAMP,
     NotificationTest,
     belfry,
+    categories,
     in_every_order,
     subjects,
     through_belfry_outage,
     through_provider_outage,
     waiting,
+    with_one_timestamp,
 )
 
-FAILED = Invoice("7", 1, "failed", "ann", cents=4900, currency="EUR", pay_by=date.today() + timedelta(days=14))
-FAILED_AGAIN = replace(FAILED, version=2)
-PAID = replace(FAILED, version=3, status="paid")
+FAILED = Invoice("7", 1, "c1", "failed", "ann", "p1", 4900, "EUR", pay_by=date.today() + timedelta(days=14))
+FAILED_AGAIN = replace(FAILED, version=2, change_id="c2")
+PAID = replace(FAILED, version=3, change_id="c3", status="paid")
+RETURNED = replace(FAILED, version=4, change_id="c4")
+PAID_AGAIN = replace(PAID, version=5, change_id="c5", payment_id="p2")
 NOTICE = "The payment of invoice 7 failed"
 RECEIPT = "Receipt for invoice 7"
 
-ACTIVE = Subscription("5", 1, "ann", plan="Team", renews_on=date.today() + timedelta(days=30))
+ACTIVE = Subscription("5", 1, "c1", "active", "ann", plan="Team", renews_on=date.today() + timedelta(days=30))
 DUE_SOON = replace(ACTIVE, renews_on=date.today() + timedelta(days=3))
-UPGRADED = replace(ACTIVE, version=2, plan="Business")
-CANCELLED = replace(ACTIVE, version=3, renews_on=None)
+UPGRADED = replace(ACTIVE, version=2, change_id="c2", plan="Business")
+CANCELLED = replace(ACTIVE, version=3, change_id="c3", status="cancelled")
 
 
 class Invoices(NotificationTest):
@@ -48,6 +53,21 @@ class Invoices(NotificationTest):
             self.assertEqual(subjects("ann"), [NOTICE] * len(current))
             self.assertEqual(waiting("dunning"), ["ann at week_before, version 2"])
 
+    def test_changes_with_one_timestamp_are_all_reported(self) -> None:
+        with_one_timestamp(invoice_changed, [FAILED, replace(FAILED_AGAIN, cents=5400), PAID])
+        self.assertEqual([subjects("ann"), waiting("dunning")], [[NOTICE, NOTICE, RECEIPT], []])
+        self.assertEqual(categories("invoice-7"), ["billing"] * 3)
+
+    def test_a_payment_that_fails_after_the_last_day_is_reported(self) -> None:
+        invoice_changed(belfry, replace(FAILED, pay_by=date.today() - timedelta(days=3)))
+        self.assertEqual([subjects("ann"), waiting("dunning")], [[NOTICE], []])
+
+    def test_paid_returned_and_paid_ends_with_a_receipt(self) -> None:
+        for current in in_every_order(invoice_changed, [PAID, RETURNED, PAID_AGAIN]):
+            sent = subjects("ann")
+            self.assertEqual([sent[-1], waiting("dunning")], [RECEIPT, []])
+            self.assertCountEqual(sent, [RECEIPT, RECEIPT] + [NOTICE] * current.count(RETURNED))
+
     def test_a_void_invoice_has_no_receipt_and_no_reminders(self) -> None:
         for current in in_every_order(invoice_changed, [FAILED, replace(PAID, status="void")]):
             self.assertEqual(subjects("ann"), [NOTICE] * (len(current) - 1))
@@ -61,7 +81,7 @@ class Invoices(NotificationTest):
         self.assertEqual(waiting("dunning"), [])
 
     def test_only_the_receipt_follows_a_provider_outage(self) -> None:
-        through_provider_outage(invoice_changed, [FAILED, PAID, replace(PAID, version=4)])
+        through_provider_outage(invoice_changed, [FAILED, PAID, replace(PAID, version=4, change_id="c4")])
         self.assertEqual(subjects("ann"), [RECEIPT])
 
 
@@ -70,6 +90,16 @@ class Renewals(NotificationTest):
         for _ in in_every_order(subscription_changed, [ACTIVE, UPGRADED]):
             self.assertEqual(waiting("renewal"), ["ann at week_before, version 2"])
             self.assertEqual(subjects("ann"), [])
+
+    def test_an_annual_plan_that_is_renewed_early_waits_for_its_new_date(self) -> None:
+        subscription_changed(belfry, ACTIVE)
+        subscription_changed(belfry, replace(UPGRADED, renews_on=ACTIVE.renews_on + timedelta(days=365)))
+        self.assertEqual(waiting("renewal"), ["ann at week_before, version 2"])
+
+    def test_a_subscription_that_is_cancelled_and_restarted_with_one_timestamp_is_reminded(self) -> None:
+        with_one_timestamp(subscription_changed, [DUE_SOON, CANCELLED, UPGRADED])
+        self.assertEqual(waiting("renewal"), [f"ann at week_before, version {TIMESTAMP}"])
+        self.assertEqual(categories("subscription-5"), ["billing"])
 
     def test_a_cancelled_subscription_is_not_reminded(self) -> None:
         for _ in in_every_order(subscription_changed, [ACTIVE, CANCELLED]):

@@ -4,20 +4,23 @@ from belfry_client import Belfry
 from comments import Comment, comment_changed
 
 from .support import (
+    TIMESTAMP,
     NotificationTest,
     belfry,
+    categories,
     in_every_order,
     inbox,
     settle,
     subjects,
     through_belfry_outage,
     waiting,
+    with_one_timestamp,
 )
 
-POSTED = Comment("9", 1, "posted", "7", "Budget", "bob", "Bob", text="Is travel included?", mentioned_ids=["ann"])
-EDITED = replace(POSTED, version=2, text="Are hotels included?")
-DELETED = replace(POSTED, version=3, status="deleted")
-RESTORED = replace(EDITED, version=4)
+POSTED = Comment("9", 1, "c1", "posted", "7", "Budget", "bob", "Bob", text="Is travel included?", mentioned_ids=["ann"])
+EDITED = replace(POSTED, version=2, change_id="c2", text="Are hotels included?")
+DELETED = replace(POSTED, version=3, change_id="c3", status="deleted")
+RESTORED = replace(EDITED, version=4, change_id="c4")
 
 
 def watch_and_change(client: Belfry, comment: Comment) -> None:
@@ -48,6 +51,11 @@ class Comments(NotificationTest):
     def test_an_edit_replaces_the_text(self) -> None:
         for _ in in_every_order(watch_and_change, [POSTED, EDITED]):
             self.assert_notified_of(EDITED)
+
+    def test_an_edit_with_the_same_timestamp_replaces_the_text(self) -> None:
+        with_one_timestamp(watch_and_change, [POSTED, EDITED])
+        self.assert_notified_of(replace(EDITED, version=TIMESTAMP))
+        self.assertEqual(categories("comment-9"), ["comments"] * 4)
 
     def test_an_edit_turns_a_comment_into_a_mention(self) -> None:
         for _ in in_every_order(watch_and_change, [replace(POSTED, mentioned_ids=[]), EDITED]):

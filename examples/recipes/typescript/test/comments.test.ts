@@ -2,11 +2,24 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "node:test";
 import type { Belfry } from "belfry-client";
 import { type Comment, commentChanged } from "../comments.js";
-import { belfry, inbox, inEveryOrder, reset, settle, subjects, throughBelfryOutage, waiting } from "./support.js";
+import {
+  belfry,
+  categories,
+  inbox,
+  inEveryOrder,
+  reset,
+  settle,
+  subjects,
+  throughBelfryOutage,
+  TIMESTAMP,
+  waiting,
+  withOneTimestamp,
+} from "./support.js";
 
 const POSTED: Comment = {
   id: "9",
   version: 1,
+  changeId: "c1",
   status: "posted",
   documentId: "7",
   documentTitle: "Budget",
@@ -16,9 +29,9 @@ const POSTED: Comment = {
   mentionedIds: ["ann"],
 };
 const WITHOUT_MENTION: Comment = { ...POSTED, mentionedIds: [] };
-const EDITED: Comment = { ...POSTED, version: 2, text: "Are hotels included?" };
-const DELETED: Comment = { ...POSTED, version: 3, status: "deleted" };
-const RESTORED: Comment = { ...EDITED, version: 4 };
+const EDITED: Comment = { ...POSTED, version: 2, changeId: "c2", text: "Are hotels included?" };
+const DELETED: Comment = { ...POSTED, version: 3, changeId: "c3", status: "deleted" };
+const RESTORED: Comment = { ...EDITED, version: 4, changeId: "c4" };
 
 async function watchAndChange(client: Belfry, comment: Comment) {
   await belfry.subscribe("doc-7", ["ann", "bob", "cat"]);
@@ -53,6 +66,12 @@ describe("comments", () => {
 
   test("an edit replaces the text", () =>
     inEveryOrder(watchAndChange, [POSTED, EDITED], () => assertNotifiedOf(EDITED)));
+
+  test("an edit with the same timestamp replaces the text", async () => {
+    await withOneTimestamp(watchAndChange, [POSTED, EDITED]);
+    await assertNotifiedOf({ ...EDITED, version: TIMESTAMP });
+    assert.deepEqual(await categories("comment-9"), Array(4).fill("comments"));
+  });
 
   test("an edit turns a comment into a mention", () =>
     inEveryOrder(watchAndChange, [WITHOUT_MENTION, EDITED], () => assertNotifiedOf(EDITED)));

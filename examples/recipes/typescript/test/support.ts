@@ -8,6 +8,7 @@ export const belfry = new Belfry(options);
 
 const WORKFLOWS = unwrap(await belfry.api.GET("/v1/workflows")).data.map(({ name }) => name);
 const PHONES = { ann: "+12025550111", bob: "+12025550112", cat: "+12025550113" };
+export const TIMESTAMP = 1_800_000_000_000;
 
 type Person = keyof typeof PHONES;
 type Job<Row> = (belfry: Belfry, change: Row) => Promise<void>;
@@ -65,6 +66,14 @@ export async function inbox(recipient: Person): Promise<string[]> {
   return data.map(({ content }) => `${content.title} | ${content.body}`);
 }
 
+/** The category, or else the class, of each notification with this reference. */
+export async function categories(reference: string): Promise<string[]> {
+  await settle();
+  const names = [];
+  for await (const found of belfry.search({ reference })) names.push(found.category ?? found.class);
+  return names.sort();
+}
+
 /** Each run that can still send, with the step at which it waits and the sequence of its trigger. */
 export async function waiting(workflow: string): Promise<string[]> {
   await settle();
@@ -103,6 +112,14 @@ export async function inEveryOrder<Row extends { version: number }>(
     if (current.length < changes.length) continue;
     for (const change of order) await job(belfry, change);
     await check(current);
+  }
+}
+
+/** Runs the job for each change in turn, with one timestamp as the version of them all, and then repeats the first. */
+export async function withOneTimestamp<Row extends { version: number }>(job: Job<Row>, changes: Row[]): Promise<void> {
+  for (const change of [...changes, ...changes.slice(0, 1)]) {
+    await job(belfry, { ...change, version: TIMESTAMP });
+    await settle();
   }
 }
 
