@@ -17,7 +17,7 @@ async function newestEmail(user) {
   const transcript = Buffer.concat(await socket.toArray()).toString();
   assert.match(transcript, /^b OK/m);
   const email = /BODY\[\] \{\d+\}\r\n(.*)/s.exec(transcript)?.[1] ?? "";
-  return email.replaceAll("=\r\n", "").replaceAll("=3D", "=");
+  return email.replaceAll("=\r\n", "").replace(/=([0-9A-F]{2})/g, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
 }
 
 const emailWithSubject = (user, subject) =>

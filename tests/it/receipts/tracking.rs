@@ -79,7 +79,9 @@ fn a_providers_open_or_click_settles_an_unknown_outcome() {
 }
 
 fn tracked_path(email: &ReceivedEmail) -> String {
-    let body = email.text().replace("=\r\n", "");
+    let raw = email.text();
+    let message = mail_parser::MessageParser::new().parse(&raw).unwrap();
+    let body = message.body_text(0).unwrap();
     body.split_whitespace().find_map(|word| word.strip_prefix("https://a.example")).unwrap().to_owned()
 }
 
