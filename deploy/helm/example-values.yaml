@@ -37,6 +37,11 @@ config: |
   [log]
   format = "json"
 
+  # For codes and security alerts, another copy is better than giving up during an outage.
+  [classes]
+  code.resend_limit = 8
+  security.resend_limit = 8
+
   [channels.email]
   providers = ["main"]
 

@@ -317,6 +317,19 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryDeadLetters", alertstate="firing", job="belfry", severity="warning", source="orders", fate="dead_letter"}' }
 
+  - name: a required message is missed, beside the usual bad addresses
+    interval: 1m
+    input_series:
+      - { series: 'belfry_required_missed_total{job="belfry", instance="a", class="code", cause="bad_address"}', values: '0+1x30' }
+      - { series: 'belfry_required_missed_total{job="belfry", instance="a", class="code", cause="not_allowed"}', values: '_x5 1x25' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryRequiredMissed", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryRequiredMissed", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryRequiredMissed", alertstate="firing", job="belfry", severity="critical", class="code", cause="not_allowed"}' }
+      - { eval_time: 25m, expr: 'ALERTS{alertname="BelfryRequiredMissed", alertstate="firing"}', exp_samples: [] }
+
   - name: a workflow run fails
     interval: 1m
     input_series:

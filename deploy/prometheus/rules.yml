@@ -182,6 +182,23 @@ groups:
           description: "Fix the cause, then preview sending them with `belfry dead-letters redrive --kind expired`."
           runbook: docs/runbooks.md#expired
 
+      # The causes for which Belfry's own alert fires at the first miss.
+      - alert: BelfryRequiredMissed
+        expr: |
+          sum without (instance, pod) (
+            increase(belfry_required_missed_total{cause!~"no_address|bad_address|suppressed|parked|expired|no_device|empty_topic|other_region"}[15m]) > 0
+            or (
+              belfry_required_missed_total{cause!~"no_address|bad_address|suppressed|parked|expired|no_device|empty_topic|other_region"} > 0
+              unless belfry_required_missed_total offset 15m
+            )
+          )
+        labels:
+          severity: critical
+        annotations:
+          summary: "Required {{ $labels.class }} messages were missed: {{ $labels.cause }}."
+          description: "`belfry status` counts them, and names the command that lists them."
+          runbook: docs/runbooks.md#required_missed
+
       - alert: BelfrySetupRefused
         expr: |
           sum without (instance, pod) (

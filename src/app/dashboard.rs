@@ -65,6 +65,10 @@ impl NodeServices for AppNodeServices {
         environment_names
     }
 
+    fn is_required_class(&self, class: &str) -> bool {
+        self.policy.borrow().is_required(class)
+    }
+
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<DrillProcess> {
         super::drill::spawn_drill(hop)
     }
@@ -140,6 +144,7 @@ impl AppComponents {
             vault: self.vault.clone(),
             clock: self.clock.clone(),
             rng: Arc::new(SystemRng),
+            telemetry: self.recorder.clone(),
             tasks: self.tasks.clone(),
             due_index: self.stores.due_index.clone(),
             sso: config.oidc.as_ref().and_then(|oidc| self.build_sso(oidc)),

@@ -22,7 +22,9 @@ use crate::config::Config;
 
 impl AppComponents {
     pub(super) fn workflow_service(&self, services: &Arc<Services>, config: &Config) -> Arc<WorkflowService> {
+        let recorder = self.recorder.clone();
         WorkflowService::new(WorkflowDeps {
+            circuits: Arc::new(move || recorder.open_circuits()),
             run_event_sinks: config.sinks_for(SinkEventKind::Run),
             separate_live_store: self.separate_live_store(),
             ..self.stores.workflow_deps(services, self.workflow_definitions.clone(), self.pauses.clone())
@@ -60,6 +62,7 @@ impl Stores {
             caps: self.caps.clone(),
             holds: self.holds.clone(),
             pauses,
+            circuits: Arc::new(Vec::new),
             run_event_sinks: Vec::new(),
             separate_live_store: None,
         }

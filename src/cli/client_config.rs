@@ -14,6 +14,7 @@ impl Config {
                 escalation.map_or_else(|| class.channels.clone(), |escalation| escalation.channels().collect());
             (name.clone(), channels)
         });
+        let required_classes = self.classes.iter().filter(|(_, class)| class.required);
         CliConfig {
             listen: self.http.listen,
             local_dir: LocalDir::of_store(&self.store.sqlite.path),
@@ -21,6 +22,7 @@ impl Config {
             templates_path: self.templates.path.clone(),
             workflows_path: self.workflows.path.clone(),
             channels_by_class: channels_by_class.collect(),
+            required_classes: required_classes.map(|(name, _)| name.clone()).collect(),
             unsubscribe_by_class: self.unsubscribe_by_class(),
             has_slack_app: self.has_slack_app(),
         }

@@ -188,7 +188,7 @@ impl Default for RetryConfig {
     }
 }
 
-mod defaults {
+pub(super) mod defaults {
     use belfry_domain::{ChannelKind, Priority};
 
     use belfry_core::text::duration::ConfigDuration;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use belfry_api::api_keys::secret::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_domain::ChannelKind;
 
-use super::{Config, StoreKind};
+use super::{Config, Origin, StoreKind, class};
 
 /// A warning about one configuration key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +27,8 @@ impl Config {
             .into_iter()
             .chain(self.stored_warnings())
             .chain(self.tracking_warnings())
+            .chain(self.smtp_class_warning())
+            .chain(self.content_retention_warnings())
             .chain(self.duplicate_title_warnings())
             .chain(self.layers.unloaded_file_warning.clone())
             .chain(self.platform_warnings())
@@ -53,6 +55,40 @@ impl Config {
                       its schedules, or add it again; allow = [\"*\"] sends for real"
                     .into(),
             is_serious: true,
+        })
+    }
+
+    /// Warns if email received over SMTP, which usually includes password resets, is optional only by default.
+    fn smtp_class_warning(&self) -> Option<ConfigWarning> {
+        let key = "integrations.smtp.class";
+        let smtp = &self.integrations.smtp;
+        let is_optional = self.classes.get(&smtp.class).is_some_and(|class| !class.required);
+        (smtp.enabled && is_optional && self.origin(key) == Origin::Default).then(|| ConfigWarning {
+            key: key.into(),
+            message: format!(
+                "is not set, so an unsubscribe or a spam complaint also blocks password resets sent over SMTP. Set it \
+                 to a required class such as \"receipt\", or to \"{}\" if all of this email is optional",
+                smtp.class
+            ),
+            is_serious: false,
+        })
+    }
+
+    /// Warns about a chosen `content_retention` that outlasts the record. Shortening only `retention.record` is fine.
+    fn content_retention_warnings(&self) -> impl Iterator<Item = ConfigWarning> {
+        let record = self.retention.record;
+        self.classes.iter().filter_map(move |(name, class)| {
+            let key = format!("classes.{name}.content_retention");
+            let is_chosen =
+                class.content_retention != class::defaults::content_retention() || self.origin(&key) != Origin::Default;
+            (is_chosen && class.content_retention > record).then(|| ConfigWarning {
+                key,
+                message: format!(
+                    "is longer than retention.record, so content is deleted with its record after {record}. Raise \
+                     retention.record, or shorten this"
+                ),
+                is_serious: false,
+            })
         })
     }
 

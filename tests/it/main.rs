@@ -45,6 +45,7 @@ mod sms;
 mod store_copy;
 mod stored_templates;
 mod tidy;
+mod warnings;
 mod ways_and_rules;
 mod webhooks;
 mod whatsapp;

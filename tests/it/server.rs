@@ -1,9 +1,12 @@
 //! An in-process Belfry server, usually connected to mock providers, that tests drive through its API.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use belfry::app::{self, RunningApp, StartOptions};
 use belfry::config::{Config, ConfigSources};
+use belfry_domain::{KeyKind, derive_key};
+use belfry_test_support::clock::ShiftedClock;
 use belfry_test_support::wait::wait_until;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -30,6 +33,13 @@ impl LiveServer {
     pub fn start(runtime: Runtime, sections: &str, files: &[(&str, &str)]) -> Self {
         let mut server = Self::new_unstarted(runtime, files);
         server.start_app(sections, true);
+        server
+    }
+
+    /// Like [`Self::start`], on a clock that the test can advance. The server has no sandbox.
+    pub fn start_with_clock(runtime: Runtime, sections: &str, clock: Arc<ShiftedClock>) -> Self {
+        let mut server = Self::new_unstarted(runtime, &[]);
+        server.app = Some(server.runtime.block_on(app::start_in_memory(server.load_config(sections), clock)).unwrap());
         server
     }
 
@@ -203,6 +213,26 @@ impl LiveServer {
             let text = response.text().await.unwrap();
             (status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
         })
+    }
+
+    /// Makes a request that must succeed, with a key derived from it, and returns its `Belfry-Warning` lines.
+    #[track_caller]
+    pub fn warnings(&self, method: &str, path: &str, body: &Value) -> Vec<String> {
+        let mut request = self.request(method, path).json(body);
+        if method == "POST" {
+            let key = derive_key(KeyKind::Document, &[path.as_bytes(), body.to_string().as_bytes()]);
+            request = request.header("idempotency-key", key.to_string());
+        }
+        let response = self.runtime.block_on(async { request.send().await.unwrap() });
+        assert!(response.status().is_success(), "{path}: {:?}", self.runtime.block_on(response.text()));
+        response.headers().get_all("belfry-warning").iter().map(|line| line.to_str().unwrap().to_owned()).collect()
+    }
+
+    /// Like [`Self::warnings`], but returns only the codes, separated by spaces.
+    #[track_caller]
+    pub fn warning_codes(&self, method: &str, path: &str, body: &Value) -> String {
+        let lines = self.warnings(method, path, body);
+        Vec::from_iter(lines.iter().map(|line| line.split_once("; message=\"").unwrap().0)).join(" ")
     }
 
     pub fn get(&self, path: &str) -> Value {

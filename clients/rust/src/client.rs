@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::regions::{Region, Regions};
 use crate::system::{random_bytes, to_hex};
+use crate::warnings::{Warning, WarningReporter};
 use crate::{Accepted, Answer, Cancellation, Error, Intent, Notification, Request, Retry};
 
 /// A Belfry API client. Cheap to clone; clones share their connections. Needs a Tokio runtime.
@@ -23,6 +24,7 @@ pub struct Client {
     pub(crate) retry: Retry,
     pub(crate) timeout: Duration,
     idempotency_key: Option<String>,
+    pub(crate) warnings: Arc<WarningReporter>,
 }
 
 #[must_use]
@@ -33,6 +35,7 @@ pub struct Builder {
     retry: Retry,
     timeout: Duration,
     connect_timeout: Option<Duration>,
+    on_warning: fn(&Warning),
 }
 
 impl Builder {
@@ -44,6 +47,7 @@ impl Builder {
             retry: Retry::default(),
             timeout: Duration::from_secs(30),
             connect_timeout: None,
+            on_warning: |warning| log::warn!("Belfry: {warning}"),
         }
     }
 
@@ -77,6 +81,12 @@ impl Builder {
         self
     }
 
+    /// Calls `handler` for the first warning with each code. By default, it is logged through the `log` crate.
+    pub fn on_warning(mut self, handler: fn(&Warning)) -> Self {
+        self.on_warning = handler;
+        self
+    }
+
     /// # Errors
     /// A URL, an API key or a root certificate is invalid.
     pub fn build(self) -> Result<Client, Error> {
@@ -102,6 +112,7 @@ impl Builder {
             retry: self.retry,
             timeout: self.timeout,
             idempotency_key: None,
+            warnings: Arc::new(WarningReporter::new(self.on_warning)),
         })
     }
 }
@@ -236,6 +247,9 @@ impl Client {
     ) -> Result<Answer, Error> {
         loop {
             let attempt = Answer::receive(self.prepare(region, request)?, region).await;
+            if let Ok(answer) = &attempt {
+                self.warnings.report(answer);
+            }
             let Some(delay) = retry_delay(attempt.as_ref()) else { return attempt };
             tokio::time::sleep(delay).await;
         }

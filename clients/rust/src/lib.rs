@@ -30,6 +30,7 @@ mod system;
 mod tokens;
 mod topics;
 mod upload;
+mod warnings;
 pub mod webhook;
 mod withdrawals;
 mod workflows;
@@ -48,6 +49,7 @@ pub use retry::Retry;
 pub use sender::{Fate, SendStore, Sender, Sent};
 pub use tokens::{RecipientToken, TokenScope};
 pub use topics::{Subscriber, Topic};
+pub use warnings::Warning;
 pub use withdrawals::{Withdrawal, WithdrawalTarget};
 pub use workflows::{
     Run, RunStep, Trigger, TriggerStatus, Triggered, WorkflowCancellation, WorkflowEvent, WorkflowEventReceipt,

@@ -27,7 +27,7 @@ impl Client {
     ) -> Result<Answer, Error> {
         let body = ReaderBody { reader, on_progress, buffer: vec![0; CHUNK_BYTES], bytes_read: 0 };
         let builder = self.prepare(&self.start_region, request)?.body(reqwest::Body::wrap(body));
-        Answer::receive(builder, &self.start_region).await
+        Answer::receive(builder, &self.start_region).await.inspect(|answer| self.warnings.report(answer))
     }
 }
 

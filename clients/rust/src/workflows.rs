@@ -354,6 +354,11 @@ impl Client {
         self.list(Request::new(Method::GET, &["triggers", trigger_id, "runs"]))
     }
 
+    /// Lists one run for each person whom a trigger has reached on no channel. Its `more["unreached"]` says why.
+    pub fn unreached_runs(&self, trigger_id: &str) -> Items<Run> {
+        self.list(Request::new(Method::GET, &["triggers", trigger_id, "runs"]).query("reached", "false"))
+    }
+
     /// # Errors
     /// Same as [`Self::read_trigger`].
     pub async fn read_run(&self, id: &str) -> Result<Run, Error> {

@@ -5,6 +5,7 @@ use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Lane, NotificationId, UnixMs};
 use belfry_request::fields::FieldProblem;
+use belfry_request::warnings::Warnings;
 
 use super::submission::Refusal;
 
@@ -19,6 +20,8 @@ pub struct Candidate {
     pub(super) legacy_fingerprint: Option<Fingerprint>,
     /// The planned notification, or why it is refused. Becomes `Ok(None)` once the notification is passed to the store.
     pub(crate) plan: Result<Option<Box<NewNotification>>, Refusal>,
+    /// Passed on to the receipt if the notification is new.
+    pub warnings: Warnings,
 }
 
 impl Candidate {
@@ -33,7 +36,7 @@ impl Candidate {
         let planned = planned
             .map(|notification| Some(Box::new(notification)))
             .map_err(|refusal| Refusal { transient: true, ..refusal });
-        Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan: planned }
+        Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan: planned, warnings: Warnings::default() }
     }
 
     /// Also treats a stored intent with this fingerprint as the same request.

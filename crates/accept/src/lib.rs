@@ -39,6 +39,7 @@ pub mod submission;
 pub mod templates;
 mod tracking;
 pub mod unreadable;
+mod warnings;
 
 pub use candidate::Candidate;
 pub use prepare::{DerivedIntent, RowIntent, StepIntent};

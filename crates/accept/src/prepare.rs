@@ -14,6 +14,7 @@ use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
+use belfry_request::warnings::Warnings;
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::RelayedHeaders;
 use belfry_templates::people::{People, sample_recipient};
@@ -256,10 +257,19 @@ impl IntakeService {
         let request_fingerprint = fingerprint(&self.platform.secret, node, ignored_member);
         let plan_context = PlanContext { policy, secret: &self.platform.secret, caller, now };
         let validation = ValidationContext { id: Some(id), is_accepted_work, ..validation };
-        let planned = validate_request(node, ignored_member, validation).await.map(|submission| {
+        let mut warnings = Warnings::default();
+        let planned = validate_request(node, ignored_member, validation).await.map(|mut submission| {
+            warnings = std::mem::take(&mut submission.warnings);
             Some(Box::new(self.plan(submission, id, arrival, request_fingerprint.clone(), plan_context)))
         });
-        Candidate { id, entry_point, fingerprint: request_fingerprint, legacy_fingerprint: None, plan: planned }
+        Candidate {
+            id,
+            entry_point,
+            fingerprint: request_fingerprint,
+            legacy_fingerprint: None,
+            plan: planned,
+            warnings,
+        }
     }
 
     pub(super) fn plan(
@@ -327,7 +337,7 @@ impl IntakeService {
         context: RequestContext<'_>,
         actors: People,
         node: &Node<'_>,
-    ) -> Vec<FieldProblem> {
+    ) -> Result<Warnings, Vec<FieldProblem>> {
         let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
         let people = actors.with_recipient(sample_recipient());
         let validation = ValidationContext { people: Some(&people), ..self.validation_context(&policy, context, now) };

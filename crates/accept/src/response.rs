@@ -9,6 +9,7 @@ use belfry_domain::notification::{NotificationRecord, SkippedChannels, Tombstone
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, Notification, NotificationId, Reason, State};
 use belfry_request::instant::rfc3339;
+use belfry_request::warnings::Warnings;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -52,6 +53,9 @@ pub struct Receipt {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false, value_type = BTreeMap<String, String>)]
     pub skipped_channels: SkippedChannels,
+    /// Sent as headers, and not stored for duplicates.
+    #[serde(skip)]
+    pub warnings: Warnings,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -89,6 +93,7 @@ impl Receipt {
             created_at: rfc3339(notification.created_at),
             remembered_until: rfc3339(notification.dedup_until),
             skipped_channels: notification.skipped_channels.clone(),
+            warnings: Warnings::default(),
             deliveries: deliveries
                 .iter()
                 .map(|delivery| ReceiptDelivery {

@@ -16,6 +16,7 @@ use belfry_domain::{NotificationId, UnixMs};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
+use belfry_request::warnings::Warnings;
 use belfry_templates::people::People;
 
 use super::content_check::ContentCheck;
@@ -48,8 +49,13 @@ pub trait Intake: Send + Sync + 'static {
         node: &Node<'_>,
     ) -> Candidate;
 
-    /// Returns every problem with a request to a sample recipient, without planning it.
-    async fn validate(&self, context: RequestContext<'_>, actors: People, node: &Node<'_>) -> Vec<FieldProblem>;
+    /// Returns the warnings or problems of a request to a sample recipient, without planning it.
+    async fn validate(
+        &self,
+        context: RequestContext<'_>,
+        actors: People,
+        node: &Node<'_>,
+    ) -> std::result::Result<Warnings, Vec<FieldProblem>>;
 
     /// For callers that act between [validation](ValidationContext::validate) and [planning](Self::plan).
     fn validation_context<'a>(
@@ -143,7 +149,12 @@ impl Intake for IntakeService {
         }
     }
 
-    async fn validate(&self, context: RequestContext<'_>, actors: People, node: &Node<'_>) -> Vec<FieldProblem> {
+    async fn validate(
+        &self,
+        context: RequestContext<'_>,
+        actors: People,
+        node: &Node<'_>,
+    ) -> std::result::Result<Warnings, Vec<FieldProblem>> {
         Self::validate(self, context, actors, node).await
     }
 

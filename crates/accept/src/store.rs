@@ -12,7 +12,7 @@ use belfry_request::caller::Caller;
 
 use super::duplicates::{IntentSummary, StoredIntent};
 use super::response::AcceptOutcome;
-use super::{Candidate, IntakeService, rollout, unreadable};
+use super::{Candidate, IntakeService, rollout, unreadable, warnings};
 
 /// What the store holds under one id of a batch.
 struct BatchEntry {
@@ -61,6 +61,9 @@ impl IntakeService {
             let entry = &mut stored_intents[position.ok_or_else(incomplete_reply_error)?];
             // The first request with a new id is the intent itself; the rest are duplicates of it.
             let is_first_in_batch = !std::mem::replace(&mut entry.has_outcome, true);
+            if is_first_in_batch && let StoredIntent::Created(summary) = &mut entry.intent {
+                summary.receipt.warnings.merge(candidate.warnings);
+            }
             // The receipt is copied only if a later request needs it too.
             if is_first_in_batch
                 && let StoredIntent::Created(summary) = &mut entry.intent
@@ -110,7 +113,11 @@ impl IntakeService {
         let summaries: Vec<IntentSummary> = batch
             .iter()
             .zip(consent.events_by_item)
-            .map(|(planned, events)| IntentSummary::new(planned, events))
+            .map(|(planned, events)| {
+                let mut summary = IntentSummary::new(planned, events);
+                warnings::check_suppressed(planned, &self.platform.policy, &mut summary.receipt.warnings);
+                summary
+            })
             .collect();
         let tracer_and_traces =
             self.platform.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));

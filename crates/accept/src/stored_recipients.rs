@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use belfry_core::message::Address;
 use belfry_core::person::Person;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::recipients::Recipient;
+use belfry_core::ports::recipients::{Profile, Recipient};
 use belfry_domain::UnixMs;
 use belfry_domain::device::{DeviceStatus, SkippedDevice};
 use belfry_request::caller::Caller;
@@ -83,6 +83,12 @@ impl StoredRecipients {
     /// Whether a recipient was deleted after being chosen. `read_id` is called only if somebody was.
     pub fn has_deleted(&self, read_id: impl FnOnce() -> Option<String>) -> bool {
         !self.deleted.is_empty() && read_id().is_some_and(|id| self.deleted.contains(&id))
+    }
+
+    /// Whether a profile is stored. A recipient can have devices without one.
+    #[must_use]
+    pub fn has_profile(&self, recipient: &str) -> bool {
+        self.by_id.get(recipient).is_some_and(|(stored, _)| stored.profile != Profile::default())
     }
 
     /// Returns a stored recipient's time zone.

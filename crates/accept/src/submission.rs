@@ -18,6 +18,7 @@ use belfry_request::caller::DASHBOARD_USER_PREFIX;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
 use belfry_request::recipient::ParsedRecipient;
+use belfry_request::warnings::Warnings;
 use belfry_templates::RenderRules;
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, RelayedHeaders, RenderInputs};
@@ -172,6 +173,7 @@ pub struct Submission<'a> {
     pub send_at: Option<UnixMs>,
     pub expires_at: Option<UnixMs>,
     pub metadata: Option<String>,
+    pub warnings: Warnings,
 }
 
 /// Why a request is rejected.

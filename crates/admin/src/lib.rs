@@ -31,6 +31,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::RenderedContent;
+use belfry_core::observe::TelemetrySink;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
@@ -63,6 +64,7 @@ pub trait NodeServices: Send + Sync + 'static {
     fn template_catalog(&self) -> Arc<TemplateCatalog>;
     /// Returns the names of all environments, `live` first.
     fn environments(&self) -> Vec<String>;
+    fn is_required_class(&self, class: &str) -> bool;
     /// Starts a drill (fault-injection test) of one hop, or of all hops, in a process isolated from this node.
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<drill::DrillProcess>;
     /// Describes problems with the store's servers and any data that they have lost.
@@ -94,6 +96,7 @@ pub struct AdminDeps {
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
+    pub telemetry: Arc<dyn TelemetrySink>,
     pub tasks: Arc<dyn TaskSpawner>,
     pub due_index: Arc<dyn DueIndex>,
     pub sso: Option<sso::Sso>,

@@ -16,6 +16,7 @@ pub mod html;
 pub mod inbox;
 pub mod integrations;
 pub mod key_audit;
+pub mod missed;
 pub mod notifications;
 mod offload;
 pub mod openapi;

@@ -46,14 +46,14 @@ pub fn format_values(values: &[ConsentValueView]) -> String {
 /// # Errors
 /// The input ends before the last answer.
 pub fn ask(values: &[ConsentValueView]) -> Result<Option<String>, CommandError> {
-    if values.iter().all(|value| !value.undecided) || !(stdin().is_terminal() && stderr().is_terminal()) {
+    if values.iter().all(|value| !value.undecided) || !can_ask() {
         return Ok(None);
     }
     eprint!("{}", format_values(values));
     let mut answers = Vec::new();
     for ConsentValueView { column, value, key, rows, .. } in values.iter().filter(|value| value.undecided) {
         let question = format!("{column} is {value} in {}. Is that an opt-out?", plural(rows, "row", "rows"));
-        let meaning = if ask_without_default(&question)? { "unsubscribed" } else { "subscribed" };
+        let meaning = if ask_without_default(&question, "--consent")? { "unsubscribed" } else { "subscribed" };
         answers.push(format!("{key}={meaning}"));
     }
     Ok(Some(answers.join(",")))
@@ -71,13 +71,18 @@ pub fn ask_and_apply(values: &[ConsentValueView], options: &mut Options) -> Resu
     Ok(true)
 }
 
-/// Either answer can be harmful, so Enter alone chooses neither.
-fn ask_without_default(question: &str) -> Result<bool, CommandError> {
+pub(crate) fn can_ask() -> bool {
+    stdin().is_terminal() && stderr().is_terminal()
+}
+
+/// Either answer can be harmful, so Enter alone chooses neither. `flag` answers the question in a script.
+pub(crate) fn ask_without_default(question: &str, flag: &str) -> Result<bool, CommandError> {
     loop {
         eprint!("{question} [y/n] ");
         let mut line = String::new();
         if !matches!(stdin().read_line(&mut line), Ok(1..)) {
-            return Err(CommandError::new(Exit::Usage, "the question was not answered; answer it, or use --consent"));
+            let message = format!("the question was not answered; answer it, or use {flag}");
+            return Err(CommandError::new(Exit::Usage, message));
         }
         match line.trim().to_lowercase().as_str() {
             "y" | "yes" => return Ok(true),

@@ -1,6 +1,6 @@
 //! What the program gives every command.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -20,6 +20,7 @@ pub struct CliConfig {
     pub workflows_path: PathBuf,
     /// Each class's default channels, or those of its escalation.
     pub channels_by_class: BTreeMap<String, Vec<ChannelKind>>,
+    pub required_classes: BTreeSet<String>,
     pub unsubscribe_by_class: BTreeMap<String, bool>,
     pub has_slack_app: bool,
 }

@@ -1,8 +1,10 @@
-//! `status ID`: shows the state of a notification and its deliveries or, without an id, the server's readiness.
+//! `status ID`: shows the state of a notification and its deliveries or, without an id, the server's readiness and
+//! the required messages that were missed.
 
 use std::time::Duration;
 
 use belfry_api::health::{Check, Readiness};
+use belfry_api::missed::{MissedGroup, MissedMessages};
 use belfry_api::notifications::view::{DeliveryView, NotificationView};
 use clap::Args;
 
@@ -10,7 +12,7 @@ use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::slack_connections::describe_revoked;
-use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json_text, wrap_text};
+use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json, wrap_text};
 use super::view::{describe_destination, describe_skipped_devices};
 use crate::CliConfig;
 
@@ -36,8 +38,13 @@ async fn print_server_status(context: &CommandContext, config: &CliConfig, clien
     let response = client.get("/readyz?verbose").await?;
     let readiness: Readiness = response.parse("a readiness report")?;
     let exit = if readiness.ready { Exit::Ok } else { Exit::RetryLater };
+    let missed = if readiness.ready { Some(fetch_missed(client).await) } else { None };
     if context.output.format == Format::Json {
-        print_json_text(&response.text)?;
+        let mut report = response.body;
+        if let Some(Ok(missed)) = &missed {
+            report["missed"] = serde_json::to_value(&missed.data)?;
+        }
+        print_json(&report)?;
         return Ok(exit);
     }
     let style = &context.output;
@@ -54,6 +61,11 @@ async fn print_server_status(context: &CommandContext, config: &CliConfig, clien
         format_wrapping_table(style, &["CHECK", "OK", "DETAIL"], &rows),
         wrap_text(&readiness.durability.unwrap_or_default(), style.width, 0)
     ))?;
+    match missed {
+        Some(Ok(missed)) => print(&format_missed(style, &missed.data))?,
+        Some(Err(error)) => print(&format!("Missed messages were not checked: {error}\n"))?,
+        None => {}
+    }
     if readiness.ready && config.has_slack_app {
         match describe_revoked(client, SLACK_SCAN_TIMEOUT).await {
             Ok(None) => {}
@@ -62,6 +74,37 @@ async fn print_server_status(context: &CommandContext, config: &CliConfig, clien
         }
     }
     Ok(exit)
+}
+
+async fn fetch_missed(client: &Client) -> anyhow::Result<MissedMessages> {
+    Ok(client.get("/v1/missed").await?.error_for_status()?.parse("the counts of missed messages")?)
+}
+
+fn format_missed(style: &OutputStyle, groups: &[MissedGroup]) -> String {
+    if groups.is_empty() {
+        return "No required message was missed in the last 24 hours.\n".into();
+    }
+    let total: u64 = groups.iter().map(|group| group.count).sum();
+    let mut text =
+        format!("\n{}\n", style.paint(Colour::Red, &format!("Required messages missed in the last 24 hours: {total}")));
+    for group in groups {
+        let MissedGroup { count, class, cause, description, .. } = group;
+        text += &format!("  {count} in {class}: {description} ({cause})\n    belfry {}\n", command_to_inspect(group));
+    }
+    text
+}
+
+/// Returns the command that lists a group's misses, or shows the latest.
+fn command_to_inspect(group: &MissedGroup) -> String {
+    match (&group.state, &group.last_id) {
+        (Some(state), _) => format!("find --class {} --state {state}", group.class),
+        (None, Some(id)) if id.starts_with("trg_") => format!("workflows runs {id} --not-reached"),
+        (None, Some(id)) if id.starts_with("brc_") => format!("broadcast show {id}"),
+        (None, Some(id)) => format!("explain {id}"),
+        (None, None) if group.cause.starts_with("schedule_") => "schedules list".into(),
+        (None, None) if group.cause.starts_with("event_") => "dead-letters list".into(),
+        (None, None) => "schedules list; belfry dead-letters list".into(),
+    }
 }
 
 /// Fetches a notification by its own id or by the id of one of its deliveries.

@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::crypto::vault::Vault;
 use crate::facts::Fact;
 use crate::history_mark::HistoryLoss;
+use crate::observe::misses::Miss;
 use crate::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use crate::ports::StoreError;
 use crate::ports::clock::Clock;
@@ -76,6 +77,8 @@ impl<T> Tracked<T> {
 pub struct Change {
     transaction: Transaction,
     pub events: Vec<WorkflowEvent>,
+    /// Reported if the change is committed, like `events`.
+    pub misses: Vec<Miss>,
 }
 
 impl Change {
@@ -142,8 +145,11 @@ impl Records {
         let mut results = Vec::with_capacity(changes.len());
         let mut remaining = changes.into_iter();
         loop {
-            let (transactions, events): (Vec<_>, Vec<_>) =
-                remaining.by_ref().take(MAX_RECORDS_PER_CALL).map(|change| (change.transaction, change.events)).unzip();
+            let (transactions, events): (Vec<_>, Vec<_>) = remaining
+                .by_ref()
+                .take(MAX_RECORDS_PER_CALL)
+                .map(|change| (change.transaction, (change.events, change.misses)))
+                .unzip();
             if transactions.is_empty() {
                 return Ok(results);
             }
@@ -152,9 +158,10 @@ impl Records {
             if chunk_results.len() != events.len() {
                 return Err(StoreError::Corrupt("the store did not answer every transaction".into()));
             }
-            for (result, events) in chunk_results.iter().zip(events) {
-                for event in events.into_iter().filter(|_| *result == CommitResult::Done) {
-                    self.telemetry.record(&TelemetryEvent::Workflow(event));
+            for (result, (events, misses)) in chunk_results.iter().zip(events) {
+                if *result == CommitResult::Done {
+                    events.into_iter().for_each(|event| self.telemetry.record(&TelemetryEvent::Workflow(event)));
+                    self.telemetry.report_misses(misses);
                 }
             }
             self.queued.add(written_heads, self.clock.now());

@@ -58,20 +58,18 @@ impl TopicDetailsStore {
         self.0.replace(document_key(owner, topic), |stored| *stored = Some(details.clone())).await
     }
 
-    /// Replaces the details if `is_expected` accepts the stored ones, and returns whether it did.
+    /// Replaces the details if `is_expected` accepts the stored ones, and then returns those.
     pub async fn put_if(
         &self,
         owner: &Owner,
         topic: &str,
         details: &TopicDetails,
         is_expected: impl Fn(&TopicDetails) -> bool + Sync,
-    ) -> Result<bool> {
+    ) -> Result<Option<TopicDetails>> {
         let put = |stored: &mut Option<TopicDetails>| {
-            let is_allowed = is_expected(&stored.clone().unwrap_or_default());
-            if is_allowed {
-                *stored = Some(details.clone()).filter(|details| !details.is_empty());
-            }
-            is_allowed
+            let previous = Some(stored.clone().unwrap_or_default()).filter(&is_expected)?;
+            *stored = Some(details.clone()).filter(|details| !details.is_empty());
+            Some(previous)
         };
         self.0.replace(document_key(owner, topic), put).await
     }

@@ -107,6 +107,12 @@ impl Escalation {
     }
 }
 
+impl DeferReason {
+    const fn is_failure(self) -> bool {
+        matches!(self, Self::Retry | Self::Breaker | Self::Sender | Self::Unconfigured)
+    }
+}
+
 impl Delivery {
     /// Assigns a new delivery to `stage`.
     #[must_use]
@@ -165,8 +171,29 @@ impl Delivery {
     }
 
     const fn is_deferred_by_failure(&self) -> bool {
-        let State::Deferred { reason, .. } = self.state else { return false };
-        matches!(reason, DeferReason::Retry | DeferReason::Breaker | DeferReason::Sender | DeferReason::Unconfigured)
+        matches!(self.state, State::Deferred { reason, .. } if reason.is_failure())
+    }
+
+    /// Returns when the first call began, or when a failure or the provider's circuit first prevented it. A delivery
+    /// behind an open circuit is not claimed and records nothing, so the caller passes `circuit_opened_at`.
+    #[must_use]
+    pub fn first_tried_at(&self, circuit_opened_at: Option<UnixMs>, now: UnixMs) -> Option<UnixMs> {
+        let mut ready_at = match self.state {
+            State::Deferred { until, reason } if !reason.is_failure() => until,
+            _ => self.created_at,
+        };
+        let mut blocked_at = None;
+        for entry in &self.timeline.entries {
+            match entry.event {
+                TimelineEvent::Deferred { reason, .. } if reason.is_failure() => {
+                    blocked_at = blocked_at.or(Some(entry.at))
+                }
+                TimelineEvent::Deferred { until, .. } => ready_at = ready_at.max(until),
+                _ => {}
+            }
+        }
+        let held_at = circuit_opened_at.map(|at| at.max(ready_at)).filter(|at| *at <= now && !self.has_ended());
+        [self.first_call_at(), blocked_at, held_at].into_iter().flatten().min()
     }
 
     fn first_call_at(&self) -> Option<UnixMs> {

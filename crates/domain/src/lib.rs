@@ -18,6 +18,7 @@ pub mod destination;
 pub mod device;
 pub mod digest;
 pub mod duration;
+pub mod ending;
 pub mod endpoint;
 pub mod engagement;
 pub mod escalation;

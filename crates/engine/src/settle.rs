@@ -5,9 +5,12 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::observe::misses::Miss;
 use belfry_core::policy::ConfiguredProvider;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{ClaimToken, MarkAttemptedRequest, SettleRequest, WriteResult};
+use belfry_domain::ending::MissCause;
+use belfry_domain::funnel::Stage;
 use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::step::{StepError, StepTelemetry, step};
 use belfry_domain::timeline::{ClaimRef, EntryPoint};
@@ -161,6 +164,9 @@ impl EngineState {
             match self.settler.settles.write(request.clone(), is_urgent).await {
                 Some(WriteResult::Done) => {
                     self.deps.telemetry.count_stages(&request.next, transition.reached, claimed.notification);
+                    if claimed.class.required && transition.reached.contains(Stage::Sent) {
+                        self.report_outbox_fallback(&claimed);
+                    }
                     self.emit_transition_events(&request.next, transition.telemetry);
                     return Some(request.next);
                 }
@@ -184,6 +190,15 @@ impl EngineState {
                 }
                 Some(WriteResult::NotFound | WriteResult::Unavailable) | None => return None,
             }
+        }
+    }
+
+    /// Reports a required message that only the outbox has accepted, although its state says `accepted`.
+    fn report_outbox_fallback(&self, claimed: &ClaimedDelivery<'_>) {
+        if let Some(notification) = claimed.notification
+            && self.policy().fell_back_to_outbox(&claimed.delivery, &notification.environment)
+        {
+            self.deps.telemetry.report_misses(Miss::of_notification(notification, MissCause::NoProvider));
         }
     }
 

@@ -45,6 +45,7 @@ use crate::otp::OtpService;
 use crate::privacy::{PrivacyService, PrivacyStores};
 use crate::receipts::ReceiptService;
 use crate::replies::ReplyService;
+use crate::required_classes::RequiredClasses;
 use crate::schedules::ScheduleService;
 use crate::schedules::worker::SchedulerDeps;
 use crate::webhook_endpoints::WebhookEndpointService;
@@ -200,6 +201,7 @@ impl Services {
             intake: self.intake.clone(),
             loader: self.loader.clone(),
             workflows: self.workflows.clone(),
+            required_classes: self.required_classes(),
         }
     }
 
@@ -286,12 +288,21 @@ impl Services {
         }
     }
 
+    fn required_classes(&self) -> RequiredClasses {
+        RequiredClasses {
+            policy: self.platform.policy.clone(),
+            categories: self.directory.categories.clone(),
+            workflows: self.workflows.clone(),
+        }
+    }
+
     #[must_use]
     pub fn schedules(&self, store: Arc<dyn ScheduleStore>) -> ScheduleService {
         ScheduleService {
             platform: self.platform.clone(),
             intake: self.intake.clone(),
             workflows: self.workflows.clone(),
+            required_classes: self.required_classes(),
             store,
         }
     }
@@ -303,6 +314,7 @@ impl Services {
             intake: self.intake.clone(),
             loader: self.loader.clone(),
             workflows: self.workflows.clone(),
+            required_classes: self.required_classes(),
             delivery_service: self.deliveries(),
             schedules,
             holds,

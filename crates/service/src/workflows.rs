@@ -11,6 +11,7 @@ use belfry_domain::workflow::{RunId, TriggerId, Workflow};
 use belfry_domain::{Key, UnixMs};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
+use belfry_request::warnings::Warnings;
 
 /// The workflow name under which topic notifications appear. No workflow definition can use this name.
 pub const TOPIC_NOTIFICATION_WORKFLOW: &str = "@topic";
@@ -82,6 +83,7 @@ pub struct DerivedCancellation<'a> {
 pub enum DerivedOutcome {
     Created {
         is_expired: bool,
+        warnings: Warnings,
     },
     Duplicate,
     /// A different trigger was accepted under the same id.
@@ -118,6 +120,9 @@ pub trait Workflows: Send + Sync + 'static {
         owner: &Owner,
         event: DerivedCancellation<'_>,
     ) -> Result<DerivedOutcome, StoreError>;
+
+    /// Returns the version of a workflow that a trigger would run now.
+    async fn published(&self, owner: &Owner, name: &str) -> Result<Option<Arc<Workflow>>, StoreError>;
 
     /// Stops all of a trigger's runs, including those that do not exist yet, and their unsent messages.
     async fn cancel_trigger(&self, id: TriggerId) -> Result<(), StoreError>;

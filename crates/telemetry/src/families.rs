@@ -60,6 +60,7 @@ families! {
     plain code_checks: CounterFamily<1> = Family::default(), "code_checks", "Login code verifications, by result";
     plain unknown_outcomes: CounterFamily<3> = Family::default(), "unknown_outcomes", "Provider calls with an unknown outcome";
     plain terminal_deliveries: CounterFamily<3> = Family::default(), "deliveries_ended", "Finished deliveries, by final state";
+    plain required_missed: CounterFamily<2> = Family::default(), "required_missed", "Live messages in required classes that did not reach their recipient, by cause";
     timed age_at_end: HistogramFamily<2> = Family::new_with_constructor(age_histogram), "delivery_age_at_end", "Time from acceptance to the final state", Unit::Seconds;
     plain expired_leases: CounterFamily<2> = Family::default(), "claims_lapsed", "Leases that expired because the worker crashed or stalled";
     plain stale_reports: CounterFamily<1> = Family::default(), "stale_reports", "Outcomes reported by a worker whose claim had been taken over";

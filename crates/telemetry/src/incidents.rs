@@ -14,6 +14,7 @@ use belfry_core::observe::{HistoryEvent, MaintenanceEvent, MonitoringEvent, Prov
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::StateName;
+use belfry_domain::ending::AlertRule;
 use belfry_domain::lane::OUTBOX_PROVIDER;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::{UnixMs, plural};
@@ -25,6 +26,7 @@ use tracing::{error, info, warn};
 use crate::Recorder;
 use crate::families::NEAR_WINDOW_END_FRACTION;
 use crate::metrics::window_fraction;
+use crate::misses::{describe_miss, describe_rate};
 
 const LOG_TARGET: &str = "belfry::watch";
 /// An event that recurs within this time belongs to the same incident.
@@ -56,6 +58,7 @@ impl IncidentTracker {
         self.lock().certificate_expiries.clear();
     }
 
+    #[expect(clippy::too_many_lines, reason = "a flat table with one arm per event")]
     pub fn observe(&self, event: &TelemetryEvent, clock: &dyn Clock) {
         let flow;
         let (kind, subject, summary) = match event {
@@ -106,6 +109,14 @@ impl IncidentTracker {
                 ..
             } if provider != OUTBOX_PROVIDER => {
                 (IncidentKind::Expired, provider.as_str(), format!("Messages for {provider} {EXPIRED_HINT}"))
+            }
+            TelemetryEvent::RequiredMissed(miss)
+                if miss.is_live() && miss.cause.alert_rule() == AlertRule::Immediately =>
+            {
+                (IncidentKind::RequiredMissed, miss.cause.name(), describe_miss(miss))
+            }
+            TelemetryEvent::HighMissRate { cause, missed_count, total_count } => {
+                (IncidentKind::RequiredMissed, cause.name(), describe_rate(*cause, *missed_count, *total_count))
             }
             TelemetryEvent::Provider { provider, event: ProviderEvent::Certificate(expiry) } => {
                 self.lock().certificate_expiries.insert(provider.clone(), expiry.expires_at);

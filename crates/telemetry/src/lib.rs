@@ -32,6 +32,7 @@ mod labels;
 mod lines;
 mod maintenance;
 mod metrics;
+mod misses;
 mod queue_depth;
 mod rate_limit;
 mod receipts;
@@ -132,6 +133,9 @@ impl TelemetrySink for Recorder {
         self.circuits.observe(event);
         self.tally_collector.observe(event);
         self.incidents.observe(event, &*self.clock);
+        if let TelemetryEvent::RequiredMissed(miss) = event {
+            self.outcome_counter.add_miss(miss, self.clock.now());
+        }
         if let TelemetryEvent::Monitoring(monitoring_event) = event {
             self.metrics.monitoring.observe(monitoring_event, self.clock.monotonic());
         }

@@ -114,6 +114,9 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::CodesUnlocked { actor: by } => {
             warn!(target: INTAKE_TARGET, fact = "codes_unlocked", by, "a recipient's code verification attempts were reset")
         }
+        TelemetryEvent::RequiredMissed(miss) => crate::misses::log_miss(miss),
+        // Each of its misses has a line.
+        TelemetryEvent::HighMissRate { .. } => {}
         TelemetryEvent::SmtpIn(inner_event) => crate::smtp_in::log_event(*inner_event),
         // Logged by the module that tracks the event's state, when that state changes.
         TelemetryEvent::Flow(..) | TelemetryEvent::Maintenance(_) | TelemetryEvent::Workflow(_) => {}

@@ -205,6 +205,11 @@ impl Metrics {
             }
             TelemetryEvent::DepthsMeasured { depths, at } => self.set_queue_depths(depths, *at),
             TelemetryEvent::Maintenance(inner_event) => self.observe_maintenance_event(inner_event),
+            TelemetryEvent::RequiredMissed(miss) if miss.is_live() => {
+                let labels = [("class", self.class_label(&miss.class)), ("cause", miss.cause.name().into())];
+                families.required_missed.get_or_create(&labels).inc_by(miss.count);
+            }
+            TelemetryEvent::RequiredMissed(_) | TelemetryEvent::HighMissRate { .. } => {}
             TelemetryEvent::Workflow(inner_event) => self.workflows.observe(inner_event),
             TelemetryEvent::Purged { contents, records, tombstones } => {
                 self.count_purged(*contents, *records, *tombstones)

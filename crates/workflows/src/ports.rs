@@ -1,12 +1,13 @@
 //! Implements the traits through which the service crate uses workflows.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_directory::preferences::WorkflowChannels;
-use belfry_domain::workflow::{RunId, TriggerId};
+use belfry_domain::workflow::{RunId, TriggerId, Workflow};
 use belfry_domain::{ChannelKind, Class, Key};
 use belfry_request::caller::Caller;
 use belfry_service::workflows::{
@@ -27,6 +28,10 @@ impl Workflows for WorkflowService {
 
     async fn submit_cancellation(&self, owner: &Owner, event: DerivedCancellation<'_>) -> Result<DerivedOutcome> {
         self.triggers.cancel_for_event(owner, event).await
+    }
+
+    async fn published(&self, owner: &Owner, name: &str) -> Result<Option<Arc<Workflow>>> {
+        self.definitions.for_trigger(owner, name).await
     }
 
     async fn cancel_trigger(&self, id: TriggerId) -> Result<()> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::Owner;
@@ -39,6 +40,8 @@ pub struct WorkflowDeps {
     pub caps: Arc<dyn CapStore>,
     pub holds: Arc<dyn HoldStore>,
     pub pauses: Arc<PauseCache>,
+    /// This node's open circuits.
+    pub circuits: OpenCircuitsFn,
     /// The name and owner of each sink that receives an event when this node ends a run.
     pub run_event_sinks: Vec<(String, Owner)>,
     /// Set if the record store is separate from the live store.

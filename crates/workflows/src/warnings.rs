@@ -1,5 +1,7 @@
 //! Finds steps that are valid, but that an environment's settings or templates keep from working.
 
+mod timing;
+
 use std::collections::BTreeSet;
 
 use belfry_accept::channels::parse_channel;
@@ -14,12 +16,13 @@ use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{DefinitionError, Delay, SendStep, Step, StepKind, Workflow};
 use belfry_request::fields::{FieldProblem, ProblemKind};
 
+pub(crate) use self::timing::timing_warnings;
 use crate::definitions::category_classes;
 use crate::expected_results::ExpectedResults;
 use crate::fetches::Fetches;
 
-/// Returns a warning for each condition on untracked clicks or opens, each `send` that may reach nobody, and each
-/// `fetch` that cannot be made. `catalog` has the categories that the workflow will run with.
+/// Returns a warning for each condition that cannot become true, each `send` that may reach nobody or leave at the wrong
+/// time, and each `fetch` that cannot be made. `catalog` has the categories that the workflow will run with.
 ///
 /// # Errors
 /// A store error.
@@ -32,12 +35,15 @@ pub async fn step_warnings(
     let classes = category_classes(workflow, &catalog.categories, &catalog.policy).unwrap_or_default();
     let workflow = workflow.clone().with_classes(&classes);
     let mut warnings = provider_warnings(&catalog.policy, &workflow);
-    warnings.extend(skipped_delay_warnings(&workflow));
+    warnings.extend(timing_warnings(&workflow));
+    warnings.extend(mixed_classes_warning(catalog, &workflow));
     warnings.extend(workflow.reminders_without_expiry().filter_map(|step| late_reminder_warning(&workflow, step)));
     for step in &workflow.steps {
         warnings.extend(workflow.steps.iter().filter_map(|source| tracking_warning(catalog, step, source)));
+        warnings.extend(workflow.steps.iter().filter_map(|source| receipt_warning(&catalog.policy, step, source)));
         if let StepKind::Send(send) = &step.kind {
             warnings.extend(app_warning(&catalog.policy, step, send));
+            warnings.extend(category_warning(&catalog.policy, step, send));
             warnings.extend(expiry_warning(&catalog.policy, step, send));
         }
         if let Some(fetch) = step.fetch()
@@ -120,13 +126,6 @@ pub fn provider_warnings(policy: &Policy, workflow: &Workflow) -> Vec<FieldProbl
     warnings
 }
 
-/// Returns a warning for each `if_past` that skips a delay instead of the message after it.
-pub(crate) fn skipped_delay_warnings(workflow: &Workflow) -> Vec<FieldProblem> {
-    let problem = "skips only the next step, which is another delay, so a past reminder is sent at once; use one delay, \
-                   with `local_time` beside `until`";
-    workflow.delays_that_skip_a_delay().map(|step| warning(step, "delay/if_past", problem.to_owned())).collect()
-}
-
 /// `if_past` is checked when a run reaches the delay, so it does not stop a reminder whose worker wakes late. A step
 /// whose delay has `after` gets no warning, because it is meant to follow its event.
 fn late_reminder_warning(workflow: &Workflow, step: &Step) -> Option<FieldProblem> {
@@ -170,6 +169,54 @@ fn expiry_warning(policy: &Policy, step: &Step, send: &SendStep) -> Option<Field
         send.class
     );
     Some(warning(step, "send/expires_at", problem))
+}
+
+fn mixed_classes_warning(catalog: &Catalog, workflow: &Workflow) -> Option<FieldProblem> {
+    let (required, _) = workflow.sends().find(|(_, send)| catalog.is_required(&send.class))?;
+    let (optional, _) = workflow.sends().find(|(_, send)| !catalog.is_required(&send.class))?;
+    let problem = format!(
+        "is required, but step `{}` is not, so someone who has muted the trigger's topic gets neither; send required \
+         messages from a workflow of their own",
+        workflow.step(optional)?.name
+    );
+    Some(warning(workflow.step(required)?, "send/class", problem))
+}
+
+fn category_warning(policy: &Policy, step: &Step, send: &SendStep) -> Option<FieldProblem> {
+    let class = policy.classes.get(&send.class).filter(|class| !class.is_at_most_once())?;
+    let unsubscribes_from_class = send.category.is_none()
+        && policy.offers_unsubscribe(&class.name)
+        && possible_channels(send, policy).contains(&ChannelKind::Email);
+    let problem = format!(
+        "is missing, so unsubscribing from this email stops every `{}` email; give the workflow or the step a category",
+        class.name
+    );
+    unsubscribes_from_class.then(|| warning(step, "send/category", problem))
+}
+
+/// Warns if `step` reads `seen` or `delivered` of `source`, and nothing reports it.
+fn receipt_warning(policy: &Policy, step: &Step, source: &Step) -> Option<FieldProblem> {
+    let Step { name, kind: StepKind::Send(send), .. } = source else { return None };
+    let channels = possible_channels(send, policy);
+    // A message that is seen also counts as delivered.
+    if channels.is_empty() || channels.iter().any(|channel| channel.spec().reports_seen) {
+        return None;
+    }
+    if let Some(field) = step.field_reading(name, "seen") {
+        let problem = format!(
+            "`steps.{name}.seen` stays false, because only push, the inbox and WhatsApp report it; for an email, use \
+             `clicked` or `opened`"
+        );
+        return Some(warning(step, field, problem));
+    }
+    let field = step.field_reading(name, "delivered")?;
+    let routes = channels.iter().flat_map(|channel| policy.channel_providers(*channel));
+    let mut providers = routes.filter_map(|route| policy.providers.get(&route.provider));
+    let problem = format!(
+        "`steps.{name}.delivered` stays false, because no provider of that step sends receipts; set up receipts, or use \
+         `sent` or `failed`"
+    );
+    (!providers.any(|provider| provider.adapter.sends_receipts())).then(|| warning(step, field, problem))
 }
 
 fn tracking_warning(catalog: &Catalog, step: &Step, source: &Step) -> Option<FieldProblem> {

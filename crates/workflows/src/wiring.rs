@@ -19,6 +19,7 @@ use crate::runs::progress::ProgressReader;
 use crate::runs::record::RunRecords;
 use crate::runs::runner::StepRunner;
 use crate::runs::sends::Sends;
+use crate::runs::throttles::Throttles;
 use crate::runs::views::Runs;
 use crate::triggers::accept::Triggers;
 use crate::triggers::attachments::{MAX_BYTES_IN_PROGRESS, TriggerAttachments};
@@ -38,7 +39,7 @@ use crate::{WorkflowDeps, WorkflowService};
 pub(crate) fn build(deps: &WorkflowDeps) -> WorkflowService {
     let storage = storage(deps);
     let steps = steps(deps, &storage);
-    let cleanup = cleanup(deps, &storage);
+    let cleanup = cleanup(deps, &storage, &steps);
     let worker = worker(deps, &storage, &steps, &cleanup);
     let waker = worker.waker.clone();
     WorkflowService {
@@ -121,6 +122,7 @@ fn storage(deps: &WorkflowDeps) -> Storage {
         sinks: deps.run_event_sinks.clone(),
     });
     let run_records = Arc::new(RunRecords {
+        policy: deps.services.platform.policy.clone(),
         trigger_records: trigger_records.clone(),
         run_events: run_events.clone(),
         deliveries: deps.services.deliveries(),
@@ -154,10 +156,12 @@ struct Steps {
     sends: Arc<Sends>,
     fetches: Arc<Fetches>,
     batches: Arc<Batches>,
+    throttles: Arc<Throttles>,
 }
 
 fn steps(deps: &WorkflowDeps, storage: &Storage) -> Steps {
     let progress = Arc::new(ProgressReader {
+        circuits: deps.circuits.clone(),
         inbox: deps.services.inbox(),
         deliveries: deps.services.deps.deliveries.clone(),
         clock: deps.services.platform.clock.clone(),
@@ -204,7 +208,14 @@ fn steps(deps: &WorkflowDeps, storage: &Storage) -> Steps {
         vault: deps.services.platform.vault.clone(),
         clock: deps.services.platform.clock.clone(),
     });
-    Steps { progress, conditions, sends, fetches, batches }
+    let throttles = Arc::new(Throttles {
+        run_records: storage.run_records.clone(),
+        conditions: conditions.clone(),
+        records: storage.records.clone(),
+        caps: deps.caps.clone(),
+        clock: deps.services.platform.clock.clone(),
+    });
+    Steps { progress, conditions, sends, fetches, batches, throttles }
 }
 
 /// Ends, erases and deletes triggers and runs.
@@ -215,7 +226,7 @@ struct Cleanup {
     retention: Arc<TriggerRetention>,
 }
 
-fn cleanup(deps: &WorkflowDeps, storage: &Storage) -> Cleanup {
+fn cleanup(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Cleanup {
     let waker = Arc::new(RunWaker {
         trigger_records: storage.trigger_records.clone(),
         wake_queue: deps.services.wake_queue.clone(),
@@ -224,6 +235,7 @@ fn cleanup(deps: &WorkflowDeps, storage: &Storage) -> Cleanup {
     });
     let cancellations = Arc::new(Cancellations {
         waker,
+        throttles: steps.throttles.clone(),
         people: storage.people.clone(),
         trigger_records: storage.trigger_records.clone(),
         run_records: storage.run_records.clone(),
@@ -308,7 +320,7 @@ fn runner(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Arc<StepRunn
         batches: steps.batches.clone(),
         sandbox: deps.services.loader.sandbox().clone(),
         records: storage.records.clone(),
-        caps: deps.caps.clone(),
+        throttles: steps.throttles.clone(),
         clock: deps.services.platform.clock.clone(),
     })
 }

@@ -161,3 +161,29 @@ fn a_terminal_asks_about_unknown_values_and_a_flag_answers_for_scripts() {
         }
     }
 }
+
+#[test]
+fn rows_without_a_kind_warn_a_script_once_and_are_a_question_on_a_terminal() {
+    let importer = Importer::start();
+    let command = ["suppressions", "import", "list.csv"];
+    let rows = ["2026-01-05", "2026-01-06"];
+    importer.write("script", "created", &rows);
+    for (flags, warning_count) in [(&[][..], 1), (&["--kind", "manual"], 0)] {
+        let output = run(importer.dir.path(), &[&command, flags].concat(), &[]);
+        assert_eq!(
+            (output.code, output.stderr.matches("--kind unsubscribe").count()),
+            (0, warning_count),
+            "{output:?}"
+        );
+        assert_eq!(importer.suppressions("script", 0), "manual");
+    }
+    for (answer, kind) in [("y\n", "unsubscribe"), ("n\n", "manual")] {
+        importer.write(kind, "created", &rows);
+        let mut terminal = Terminal::start(importer.dir.path(), &command);
+        terminal.wait_for_text("Import them as unsubscribes instead?");
+        terminal.type_text(answer);
+        let (status, output) = terminal.wait_for_exit();
+        assert!(status.success() && !output.contains("suppression_blocks_required"), "{output}");
+        assert_eq!(importer.suppressions(kind, 1), kind);
+    }
+}

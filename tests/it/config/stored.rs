@@ -281,3 +281,24 @@ fn the_forms_have_every_documented_key_but_those_for_the_file_only() {
         assert!(!field.description.contains("_file"), "{} names a key that a form does not have", field.key);
     }
 }
+
+#[test]
+fn an_unchosen_smtp_class_and_content_that_outlasts_its_record_are_reported() {
+    let warned_keys = |installation: &Installation| {
+        Vec::from_iter(installation.config().warnings().into_iter().map(|warning| warning.key)).join(" ")
+    };
+    for (file, expected) in [
+        ("", ""),
+        (DEFAULTS, ""),
+        ("integrations.smtp.enabled = true", "integrations.smtp.class"),
+        ("integrations.smtp = { enabled = true, class = 'transactional' }", ""),
+        ("classes.receipt.content_retention = '16d'", "classes.receipt.content_retention"),
+        ("classes.receipt.content_retention = '16d'\nretention.record = '16d'", ""),
+        ("retention.record = '1d'", ""),
+    ] {
+        assert_eq!(warned_keys(&Installation::new(file)), expected, "{file}");
+    }
+    let mut installation = Installation::new("");
+    installation.change("classes.receipt", &json!({"content_retention": "90d"})).unwrap();
+    assert_eq!(warned_keys(&installation), "classes.receipt.content_retention");
+}

@@ -26,7 +26,7 @@ fn a_setting_is_reported_until_its_feature_is_on() {
             "integrations.smtp.listen = '127.0.0.1:25'",
             "integrations.smtp.listen",
             false,
-            "integrations.smtp.enabled = true",
+            "integrations.smtp.enabled = true\nintegrations.smtp.class = 'receipt'",
         ),
         (SMTP, "providers.main", true, "channels.email.providers = ['main']"),
         (SMTP, "providers.main", true, "alerts.to.ops = { provider = 'main', address = 'ops@example.com' }"),

@@ -268,3 +268,15 @@ fn another_tenants_sender_is_refused_unless_the_email_is_a_retry() {
     let reply = client.send_email(&[ANN_ADDRESS], &email.replace("<1@", "<2@"), "55");
     assert!(reply.contains("assigned to other tenants"), "{reply}");
 }
+
+#[test]
+fn the_reply_counts_the_suppressed_recipients() {
+    let server = start_node(SMTP_CONFIG, &[]);
+    server.post("/v1/suppressions", "-", &json!({"channel": "email", "address": ANN_ADDRESS, "kind": "complaint"}));
+    let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
+    for prefix in ["250 2.0.0 Queued as ntf_", "250 2.0.0 Already queued as ntf_"] {
+        let reply = client.send_email(&["bob@example.com", ANN_ADDRESS], EMAIL, prefix);
+        assert!(reply.ends_with(" and 1 more (1 suppressed, which will not be sent)"), "{reply}");
+    }
+    assert!(!client.send_email(&["cy@example.com"], EMAIL, "250 ").contains("suppressed"));
+}

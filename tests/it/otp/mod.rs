@@ -235,3 +235,31 @@ fn using_a_code_cancels_its_fallback_channels() {
     server.post(CHECK_PATH, "k", &check_request(&code));
     assert_eq!(final_states(&server, &id), ["email parked", "sms cancelled"]);
 }
+
+#[test]
+fn a_code_goes_to_the_given_address_first_and_warns_of_a_stored_one() {
+    const WARNING: &str = "code_may_use_stored_address";
+    let escalation =
+        "[classes.code.escalation]\nfirst = 'email'\nthen = [{ after = '1m', unless = 'accepted', channel = 'sms' }]";
+    for config in ["", escalation] {
+        let server = LiveServer::start(Runtime::new().unwrap(), config, &[]);
+        server.put("/v1/recipients/bob", &json!({"email": "bob@example.com"}));
+        let phone = json!({"phone": "+46701234567"});
+        let cases = [
+            (json!({"recipient": "bob", "to": phone}), "sms", WARNING),
+            (json!({"recipient": "bob", "to": phone, "channels": ["sms"]}), "sms", ""),
+            (json!({"recipient": "bob", "to": phone, "channels": ["email", "sms"]}), "email", WARNING),
+            (json!({"recipient": "bob", "to": {"phone": null, "devices": [], "locale": "sv"}}), "email", ""),
+            (json!({"recipient": "bob", "to": {"email": "new@example.com"}}), "email", ""),
+            (json!({"recipient": "new", "to": phone}), "sms", ""),
+        ];
+        for (index, (mut request, channel, warning)) in cases.into_iter().enumerate() {
+            request["purpose"] = json!(format!("verify-{index}"));
+            assert_eq!(server.warning_codes("POST", "/v1/codes", &request), warning, "{request}");
+            let response = server.post("/v1/codes", &index.to_string(), &request);
+            let deliveries = response["notification"]["deliveries"].as_array().unwrap().iter();
+            let sent_first = deliveries.filter(|delivery| delivery["state"] == "queued");
+            assert_eq!(Vec::from_iter(sent_first.map(|delivery| &delivery["channel"])), [channel], "{request}");
+        }
+    }
+}

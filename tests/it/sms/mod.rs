@@ -6,6 +6,7 @@ mod http_sms;
 mod phone_numbers;
 mod recipes;
 mod replies;
+mod required;
 mod routes;
 mod twilio;
 pub(crate) mod twilio_app;

@@ -1,7 +1,10 @@
 //! Answers to an SMS, from Twilio's callback to a sink.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use belfry_core::policy::recent_sends::RecentSends;
+use belfry_domain::UnixMs;
 use belfry_test_support::api_stub::{ApiReply, ApiStub};
 use belfry_test_support::redis::RedisServer;
 use belfry_test_support::wait::wait_until;
@@ -67,6 +70,20 @@ impl Replies {
         let path = format!("/v1/notifications/{}", response["id"].as_str().unwrap());
         wait_until("it is sent", Duration::from_secs(60), || {
             (call("GET", &path, (None, None)).1["state"] == "accepted").then_some(())
+        });
+    }
+
+    /// Backdates every tenant's recorded sends to the number that the notification went to.
+    fn age_sends(&self, id: &str, days: u64) {
+        let server = &self.app.server;
+        let delivery = expect_final_state(server, id, "accepted")["id"].as_str().unwrap().parse().unwrap();
+        let deps = &server.app().admin.deps;
+        server.runtime.block_on(async {
+            let hash = deps.deliveries.load(vec![delivery]).await.unwrap().remove(0).address_hash;
+            for mut send in RecentSends::load(&deps.vault, &hash, UnixMs(0)).await.unwrap().sends {
+                send.at = send.at.minus(Duration::from_secs(days * 24 * 3_600));
+                RecentSends::record(&deps.vault, &hash, send).await.unwrap();
+            }
         });
     }
 
@@ -220,4 +237,44 @@ fn no_text_is_stored_while_an_earlier_release_may_open_the_store() {
     replies.reply("SM1", ANN_PHONE, MAIN_SENDER, "STOP");
     assert_eq!(replies.app.server.get("/v1/suppressions")["data"].as_array().unwrap().len(), 1);
     assert_eq!(replies.stored_texts(ANN_PHONE), [""; 0]);
+}
+
+#[test]
+fn a_late_reply_has_no_subject_and_is_published_only_if_one_tenant_used_the_sender() {
+    let mut replies = Replies::start(SQLITE).add_sinks();
+    replies.app.server.put("/v1/brands/default", &json!({"name": "School"}));
+    replies.send_as_other_tenant("receipt", BOB_PHONE);
+    for (name, phone, days) in
+        [("late", ANN_PHONE, 4), ("shared", BOB_PHONE, 4), ("timely", "+46701111111", 2), ("old", "+46702222222", 15)]
+    {
+        let id = replies.send(name, &json!({"recipient": name, "phone": phone}));
+        replies.age_sends(&id, days);
+        // A newer message from another sender neither takes the reply nor displaces the older send.
+        replies.send_as_other_tenant("code", phone);
+        replies.reply(name, phone, MAIN_SENDER, name);
+    }
+    assert_eq!(replies.stored_texts(ANN_PHONE), ["late"]);
+    let events = replies.publish();
+    assert_eq!(
+        summaries(&events),
+        json!([["/belfry/default/live", "late", null], ["/belfry/default/live", "timely", "timely"]])
+    );
+    let identity =
+        |event: &Value| json!([event.get("subject").is_some(), event["data"]["recipient"], event["data"]["brand"]]);
+    assert_eq!(identity(&events[0]), json!([false, "late", "default"]));
+    assert_eq!(identity(&events[1]), json!([true, "timely", "default"]));
+    let fields = |event: &Value| BTreeSet::from_iter(event["data"].as_object().unwrap().keys().cloned());
+    assert_eq!(fields(&events[0]), fields(&events[1]));
+}
+
+#[test]
+fn a_delivery_event_names_the_brand_too() {
+    let mut replies = Replies::start(SQLITE);
+    let sink = ApiStub::start([ApiReply::text(200, "")]);
+    replies.app.config += "[sinks.states]\ntransport = 't'\n";
+    replies.restart_with_sinks(&sink.url);
+    replies.app.server.put("/v1/brands/default", &json!({"name": "School"}));
+    replies.send("ann", &json!({"phone": ANN_PHONE}));
+    let event = wait_until("an event arrives", Duration::from_secs(60), || Some(sink.requests().first()?.json()));
+    assert_eq!(event["data"]["brand"], "default");
 }

@@ -12,6 +12,7 @@ use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::{Node, RawJson};
 use belfry_request::object::RequestObject as _;
 use belfry_request::recipient::ParsedRecipient;
+use belfry_request::warnings::Warnings;
 use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, Destinations, InlineMessage, RenderInputs};
@@ -24,6 +25,7 @@ use crate::inline::{self, ParsedContent};
 use crate::request::NewNotification;
 use crate::{
     brands, categories, channels, digest_items, provider_limits, push, recent_renders, send_window, unreadable,
+    warnings,
 };
 
 /// Validates one request, regardless of the region it belongs to.
@@ -35,9 +37,13 @@ pub(crate) async fn validate_in_any_region<'a>(
     validate(node, extra_member, context, Hashing::Required).await
 }
 
-/// Returns the problems of a request that will not be stored, regardless of the region it belongs to.
-pub(crate) async fn find_problems(node: &Node<'_>, context: ValidationContext<'_>) -> Vec<FieldProblem> {
-    validate(node, None, context, Hashing::Skipped).await.err().map(|refusal| refusal.errors).unwrap_or_default()
+/// Returns the warnings or problems of a request that will not be stored, regardless of the region it belongs to.
+pub(crate) async fn find_problems(
+    node: &Node<'_>,
+    context: ValidationContext<'_>,
+) -> Result<Warnings, Vec<FieldProblem>> {
+    let result = validate(node, None, context, Hashing::Skipped).await;
+    result.map(|submission| submission.warnings).map_err(|refusal| refusal.errors)
 }
 
 /// Whether to compute the messages' hashes.
@@ -108,6 +114,7 @@ async fn validate<'a>(
                 send_at: context.send_at.or(send_at),
                 expires_at,
                 metadata,
+                warnings: Warnings::default(),
             });
         }
     }
@@ -149,6 +156,7 @@ struct RequestValidator<'c, 'n, 'a> {
     messages: Vec<RenderedContent>,
     capable_routes: Vec<(ChannelKind, Vec<Route>)>,
     is_hidden_in_browsers: bool,
+    warnings: Warnings,
 }
 
 impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
@@ -166,6 +174,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             capable_routes: Vec::new(),
             messages: Vec::new(),
             is_hidden_in_browsers: false,
+            warnings: Warnings::default(),
         }
     }
 
@@ -173,6 +182,11 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
     fn finish(self, mut submission: Submission<'c>) -> Result<Submission<'c>, Refusal> {
         submission.messages = self.messages;
         submission.capable_routes = self.capable_routes;
+        submission.warnings = self.warnings;
+        // The trigger's response or the broadcast's preview has already reported these.
+        if !self.context.is_accepted_work {
+            warnings::check_placeholders(&submission.inputs.source, &mut submission.warnings);
+        }
         if self.is_hidden_in_browsers
             && let Some(problem) = push::leave_out_browsers(&mut submission, self.context.format)
         {
@@ -255,6 +269,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
                     Err(problem) => unsupported_problem = Some(problem),
                 }
             }
+            warnings::check_sms_length(&context, &class.name, inputs, &message, &mut self.warnings);
             message_bytes += recent_renders::estimated_bytes(&message);
             if message_bytes <= recent_renders::MAX_NOTIFICATION_BYTES && index == self.messages.len() {
                 self.messages.push(message);

@@ -3,6 +3,7 @@
 
 mod buckets;
 pub mod funnels;
+pub mod misses;
 mod overview;
 mod writer;
 
@@ -34,7 +35,7 @@ impl FromStr for TimeRange {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "1h" => Ok(MINUTES),
-            "24h" => Ok(Self { steps: 24, ..HOURS }),
+            "24h" => Ok(Self::DAY),
             "7d" => Ok(HOURS),
             "30d" => Ok(Self { steps: 30, ..DAYS }),
             "90d" => Ok(DAYS),
@@ -44,6 +45,7 @@ impl FromStr for TimeRange {
 }
 
 impl TimeRange {
+    pub const DAY: Self = Self { steps: 24, ..HOURS };
     pub const WEEK: Self = HOURS;
 
     /// Funnels are not stored by the minute.

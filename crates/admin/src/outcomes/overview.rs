@@ -106,7 +106,7 @@ impl Admin {
         let indexes = range.indexes(self.deps.clock.now());
         let keys = indexes.clone().map(|index| range.overview_key(environment, index)).collect();
         let mut buckets = buckets::read(vault, keys, |bucket: Bucket<Outcomes>| bucket.counts).await?;
-        for Outcomes { channels, providers, templates } in &mut buckets {
+        for Outcomes { channels, providers, templates, .. } in &mut buckets {
             let groups = [channels, providers, templates].into_iter().flat_map(|groups| groups.0.values_mut());
             groups.for_each(OutcomeCounts::correct_delivered);
         }

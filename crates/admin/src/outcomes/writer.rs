@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::funnels::Funnels;
+use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::{MAX_UNATTRIBUTED, MinuteCounts, OutcomeTally, Unattributed};
 use belfry_core::observe::outcomes::Outcomes;
 use belfry_core::ports::deliveries::Owner;
@@ -13,7 +14,7 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
-use belfry_domain::funnel::Stages;
+use belfry_domain::funnel::{Stage, Stages};
 
 use super::buckets::{FlushId, Increments};
 use super::{DAYS, HOURS, MINUTES};
@@ -28,6 +29,8 @@ const LOOKUP_BUDGET: Duration = Duration::from_secs(2);
 const LOOKUP_EXPIRY: Duration = Duration::from_secs(24 * 3_600);
 /// The largest page of a search.
 const LOOKUP_SIZE: usize = 100;
+/// The time from a miss to the check of the rates, in which the other nodes store their counts.
+const RATE_CHECK_DELAY: Duration = Duration::from_secs(9);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Deliveries of one tenant whose notifications are read together.
@@ -42,6 +45,8 @@ pub struct OutcomeWriter {
     lookups: VecDeque<Lookup>,
     overview: Increments<Outcomes>,
     funnels: Increments<Funnels>,
+    /// When to check the rates of misses. Set only after a miss, so that an idle node reads nothing.
+    rate_check_at: Option<UnixMs>,
 }
 
 impl OutcomeWriter {
@@ -53,15 +58,19 @@ impl OutcomeWriter {
             lookups: VecDeque::new(),
             overview: Increments::default(),
             funnels: Increments::default(),
+            rate_check_at: None,
         }
     }
 
     /// Adds the counts of messages that were sent at `at`.
     pub fn add(&mut self, owner: &Owner, at: UnixMs, counts: &MinuteCounts, now: UnixMs) {
+        if !counts.outcomes.misses.address_misses.0.is_empty() {
+            self.rate_check_at.get_or_insert(now.plus(RATE_CHECK_DELAY));
+        }
         for range in [MINUTES, HOURS, DAYS] {
             let index = at.0 / range.step_ms;
             let expires_at = range.expiry(index);
-            if !counts.outcomes.channels.0.is_empty() {
+            if !counts.outcomes.channels.0.is_empty() || !counts.outcomes.misses.is_empty() {
                 self.overview.add(range.overview_key(&owner.environment, index), &counts.outcomes, expires_at, now);
             }
             if range.has_funnels() && counts.funnels.by_source().next().is_some() {
@@ -103,6 +112,15 @@ impl Admin {
         loop {
             context.sleep(FLUSH_INTERVAL).await;
             self.flush_outcomes(MAX_DELAY).await;
+            self.check_miss_rates_if_due().await;
+        }
+    }
+
+    /// A check that fails stays due.
+    async fn check_miss_rates_if_due(&self) {
+        let is_due = self.outcome_writer.lock().await.rate_check_at.is_some_and(|at| at <= self.deps.clock.now());
+        if is_due && with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.check_miss_rates()).await.is_ok() {
+            self.outcome_writer.lock().await.rate_check_at = None;
         }
     }
 
@@ -132,12 +150,16 @@ impl Admin {
                 break;
             }
         }
+        // The lookups may have reported misses.
+        writer.add_tally(self.deps.node_services.take_outcomes(0), clock.now());
         writer.flush(&self.deps.vault, clock.now(), max_delay).await;
     }
 
-    /// Reads the deliveries' notifications and counts their stages, except for records that were deleted meanwhile.
+    /// Reads the deliveries' notifications, counts their stages and reports their misses, except for records that were
+    /// deleted meanwhile.
     async fn attribute(&self, Lookup { deliveries, .. }: &Lookup) -> Result<OutcomeTally> {
         let mut tally = OutcomeTally::default();
+        let mut misses = Vec::new();
         let mut missing_ids = BTreeSet::from_iter(deliveries.iter().map(|(pending, _)| pending.notification));
         // A delivery does not record its environment, so try each.
         for environment in self.deps.node_services.environments() {
@@ -151,10 +173,14 @@ impl Admin {
                 for delivery in &record.deliveries {
                     if let Some((_, stages)) = deliveries.iter().find(|(pending, _)| pending.delivery == delivery.id) {
                         tally.add(delivery, *stages, &record.notification);
+                        if stages.contains(Stage::Missed) {
+                            misses.extend(Miss::of_delivery(delivery, &record.notification));
+                        }
                     }
                 }
             }
         }
+        self.deps.telemetry.report_misses(misses);
         Ok(tally)
     }
 }

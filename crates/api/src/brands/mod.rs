@@ -6,13 +6,16 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::brand;
 use belfry_core::brand::store::{MAX_BRANDS, PutBrandResult};
+use belfry_core::policy::routing::RouteSubject;
+use belfry_core::policy::{Policy, Route};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::NewBrand;
 use belfry_directory::views::BrandView;
-use belfry_domain::Key;
+use belfry_domain::{ChannelKind, Key};
 use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::warnings::{WarningCode, Warnings};
 
 use crate::key_audit::KeyAudit;
 use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, PreconditionProblems};
@@ -21,6 +24,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, CanSend, Permission};
 use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::state::SharedApi;
+use crate::warnings::WarningHeaders;
 
 page!(
     /// One page of brands.
@@ -80,7 +84,7 @@ pub(crate) async fn put(
     audit: KeyAudit,
     BrandPath(id): BrandPath,
     request: Request,
-) -> Result<(StatusCode, Json<BrandView>), Problem> {
+) -> Result<(StatusCode, WarningHeaders, Json<BrandView>), Problem> {
     let owner = auth.caller.owner();
     let precondition = Precondition::from_headers(request.headers());
     let brands = &api.directory.brands;
@@ -110,7 +114,24 @@ pub(crate) async fn put(
         }
     };
     let (status, brand) = audit.run(&api, &auth.key, "", store_brand, |(status, _)| *status).await?;
-    Ok((status, Json(brand.into())))
+    Ok((status, WarningHeaders(sender_warnings(&catalog.policy, &owner.tenant, &brand)), Json(brand.into())))
+}
+
+/// Warns if the brand's `sms_from` replaces a dedicated sender of a provider that its messages can use.
+fn sender_warnings(policy: &Policy, tenant: &str, brand: &brand::Brand) -> Warnings {
+    let mut warnings = Warnings::default();
+    let Some(sms_from) = &brand.sms_from else { return warnings };
+    let subjects = policy.classes.keys().map(|class| RouteSubject { class, tenant, brand: Some(&brand.id) });
+    for Route { provider: name, .. } in subjects.flat_map(|subject| policy.route_providers(ChannelKind::Sms, subject)) {
+        if policy.providers.get(name).is_some_and(|provider| provider.adapter.loses_sender_to_brand(sms_from)) {
+            let message = format!(
+                "sms_from replaces the senders in providers.{name}.senders, so a STOP to the brand's number also \
+                 blocks their messages. Set overrides_brand = true on each entry that must keep its own number."
+            );
+            warnings.add(WarningCode::BrandOverridesSender, message);
+        }
+    }
+    warnings
 }
 
 /// Get a brand

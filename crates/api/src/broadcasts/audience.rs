@@ -57,7 +57,8 @@ const MAX_PEEK_BYTES: usize = 1024;
 /// If the body is a JSON object with `recipients`, the audience is the recipients that are stored at the time of the
 /// request, each with its name as the row id. Recipients stored later are not included.
 /// `recipients.if` narrows them with a condition, and the broadcast's `selecting` shows the progress meanwhile.
-/// With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
+/// With `recipients.topic`, it is those who subscribe to the topic at that time. Those who have muted it are left out,
+/// unless the class is required.
 ///
 /// The same file may be uploaded again, even after some of its rows were sent: rows are recognised by their ids. Once
 /// the class's deduplication window has passed since the first start, an upload gets 409.

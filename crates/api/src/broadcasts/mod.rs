@@ -15,6 +15,7 @@ use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::{BroadcastError, BroadcastState};
 use belfry_request::canonical::to_canonical_json;
 use belfry_request::object::request;
+use belfry_request::warnings::Warnings;
 use belfry_service::broadcasts::request::NewBroadcast;
 use belfry_service::broadcasts::{BroadcastCommand, CreateBroadcastOutcome};
 use view::{BroadcastList, BroadcastView, PreviewView};
@@ -28,6 +29,7 @@ use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::state::{Api, SharedApi};
+use crate::warnings::WarningHeaders;
 
 /// Maximum size of a create request. It is small because the content is combined with many rows in memory at once.
 pub const MAX_CREATE_BYTES: usize = 128 * 1024;
@@ -61,7 +63,9 @@ pub async fn create(
     let node = parse_json(&body.bytes)?;
     let references = References::find(node.source().member("notification"));
     let StoredContent { brands, templates, .. } = StoredContent::load(&api, &auth.caller, references).await?;
-    let parsed = api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &node).await;
+    let mut warnings = Warnings::default();
+    let parsed =
+        api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &node, &mut warnings).await;
     let outcome = match parsed {
         Ok((new_broadcast, content)) => {
             if let Some((format, field)) = find_newer_field(node.source()) {
@@ -80,7 +84,9 @@ pub async fn create(
     };
     let to_view = |broadcast| Json(BroadcastView::new(broadcast, api.deps.clock.now()));
     match outcome {
-        CreateBroadcastOutcome::New(broadcast) => Ok((StatusCode::CREATED, to_view(*broadcast)).into_response()),
+        CreateBroadcastOutcome::New(broadcast) => {
+            Ok((StatusCode::CREATED, WarningHeaders(warnings), to_view(*broadcast)).into_response())
+        }
         CreateBroadcastOutcome::Replayed(broadcast) => {
             let mut response = to_view(*broadcast).into_response();
             mark_replayed(&mut response);
@@ -173,7 +179,7 @@ pub async fn preview(
     auth: Authorized<CanSend>,
     Id(id): Id<BroadcastId>,
     request: Request,
-) -> Result<Json<PreviewView>, Problem> {
+) -> Result<(WarningHeaders, Json<PreviewView>), Problem> {
     let body = api.optional_json_body(request, MAX_BODY_BYTES).await?;
     let (chunk_index, lists_ids) =
         body.parse(|NewPreview { cursor, ids }, _| Some((cursor.unwrap_or(0), ids == Some(true))))?;
@@ -184,7 +190,7 @@ pub async fn preview(
     if !lists_ids {
         preview.sendable_ids.clear();
     }
-    Ok(Json(PreviewView::new(preview)))
+    Ok((WarningHeaders(std::mem::take(&mut preview.warnings)), Json(PreviewView::new(preview))))
 }
 
 macro_rules! action_handlers {

@@ -9,7 +9,8 @@ use belfry_core::category::{MAX_CATEGORIES, MAX_NAMES, PutCategoryResult};
 use belfry_core::store_format::StoreFormat;
 use belfry_directory::categories::NewCategory;
 use belfry_directory::views::CategoryView;
-use belfry_request::fields::FieldProblem;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::warnings::{WarningCode, Warnings};
 
 use crate::brands::CanReadBrands;
 use crate::key_audit::KeyAudit;
@@ -19,6 +20,10 @@ use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates};
 use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::state::SharedApi;
+use crate::warnings::WarningHeaders;
+
+const OPT_IN_REMOVED: &str = "The request omits `defaults`, which removed the category's opt-in, so people who never \
+    opted in now get its messages. Send it again with `defaults`. `belfry categories set` keeps omitted fields.";
 
 page!(
     /// All categories, by name.
@@ -65,12 +70,19 @@ pub(crate) async fn put(
     audit: KeyAudit,
     CategoryPath(name): CategoryPath,
     request: Request,
-) -> Result<(StatusCode, Json<CategoryView>), Problem> {
+) -> Result<(StatusCode, WarningHeaders, Json<CategoryView>), Problem> {
     let owner = auth.caller.owner();
     let precondition = Precondition::from_headers(request.headers());
     let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
-    let category =
-        api.parse_fields(request, |new: NewCategory, problems| new.validate(&name, &catalog, problems)).await?;
+    let is_opt_in = catalog.categories.live.get(&name).is_some_and(|stored| stored.defaults.disables_any());
+    let mut warnings = Warnings::default();
+    let parse = |new: NewCategory, problems: &mut Problems| {
+        if is_opt_in && new.defaults.is_none() {
+            warnings.add(WarningCode::OptInRemoved, OPT_IN_REMOVED);
+        }
+        new.validate(&name, &catalog, problems)
+    };
+    let category = api.parse_fields(request, parse).await?;
     api.require_format(StoreFormat::V0_3, "category").await?;
     let store = async {
         let put = api.directory.categories.put_if(&owner, &category, |stored| precondition.allows(stored, &category));
@@ -88,7 +100,7 @@ pub(crate) async fn put(
         }
     };
     let status = audit.run(&api, &auth.key, "", store, |status| *status).await?;
-    Ok((status, Json(category.into())))
+    Ok((status, WarningHeaders(warnings), Json(category.into())))
 }
 
 /// Get a category

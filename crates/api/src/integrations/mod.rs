@@ -9,6 +9,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_accept::stored_recipients::RequestContext;
@@ -34,6 +35,7 @@ use crate::request::body::{MAX_BATCH_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES};
 use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key, traceparent};
 use crate::request::query::QueryParams;
 use crate::state::{Api, SharedApi};
+use crate::warnings::WarningHeaders;
 
 /// Path prefixes of the integration endpoints.
 const PATH_PREFIXES: [&str; 2] = ["/notify", "/v1/alerts/"];
@@ -58,6 +60,12 @@ pub struct Relayed {
     pub notifications: Vec<Taken>,
     /// Whether all of the notifications were duplicates.
     pub replayed: bool,
+}
+
+impl IntoResponse for Relayed {
+    fn into_response(self) -> Response {
+        (WarningHeaders::of(&self.notifications), Json(self)).into_response()
+    }
 }
 
 /// Accepts one copy of the message per destination. The copies are stored durably before this returns.
@@ -181,7 +189,7 @@ pub(crate) async fn notify(
     State(api): State<SharedApi>,
     auth: Authorized<CanSendBatch>,
     request: Request,
-) -> Result<Json<Relayed>, Problem> {
+) -> Result<Relayed, Problem> {
     // Newer Apprise versions send the target's name in this header.
     let target_name = header_text(request.headers(), "x-apprise-config-id");
     handle_apprise(&api, &auth, target_name, request).await
@@ -221,7 +229,7 @@ pub(crate) async fn notify_target(
     auth: Authorized<CanSendBatch>,
     Id(target_name): Id<String>,
     request: Request,
-) -> Result<Json<Relayed>, Problem> {
+) -> Result<Relayed, Problem> {
     handle_apprise(&api, &auth, Some(target_name), request).await
 }
 
@@ -230,7 +238,7 @@ async fn handle_apprise(
     auth: &Authorized<CanSendBatch>,
     target_name: Option<String>,
     request: Request,
-) -> Result<Json<Relayed>, Problem> {
+) -> Result<Relayed, Problem> {
     let (caller, headers, policy) = (&auth.caller, request.headers(), (api.deps.policy)());
     let target = target_name.as_deref().map(|name| find_target(api, caller, name)).transpose()?;
     let explicit_key = headers.contains_key(IDEMPOTENCY_KEY).then(|| idempotency_key(headers)).transpose()?;
@@ -264,9 +272,7 @@ async fn handle_apprise(
                 .await?
         }
     };
-    relay(api, caller, InboundMessage { key: format!("apprise {key}"), traceparent: trace_parent, ..message })
-        .await
-        .map(Json)
+    relay(api, caller, InboundMessage { key: format!("apprise {key}"), traceparent: trace_parent, ..message }).await
 }
 
 /// Receive an Alertmanager webhook
@@ -296,7 +302,7 @@ pub(crate) async fn receive_alertmanager(
     auth: Authorized<CanSendBatch>,
     Id(target_name): Id<String>,
     request: Request,
-) -> Result<Json<Relayed>, Problem> {
+) -> Result<Relayed, Problem> {
     let (caller, dedup_window) = (&auth.caller, (api.deps.policy)().integrations.alerts_dedup_window);
     let target = find_target(&api, caller, &target_name)?;
     let body = api.json_body(request, MAX_BATCH_BYTES).await?;
@@ -321,7 +327,7 @@ pub(crate) async fn receive_alertmanager(
             api.features.integrations.dedup_window_key(caller, (&group, &group_state_json), dedup_window),
         )
         .await?;
-    relay(&api, caller, InboundMessage { key: format!("alerts {key}"), ..message }).await.map(Json)
+    relay(&api, caller, InboundMessage { key: format!("alerts {key}"), ..message }).await
 }
 
 /// Receive a Grafana webhook
@@ -349,7 +355,7 @@ pub(crate) async fn receive_grafana(
     auth: Authorized<CanSendBatch>,
     target_name: Id<String>,
     request: Request,
-) -> Result<Json<Relayed>, Problem> {
+) -> Result<Relayed, Problem> {
     receive_alertmanager(api, auth, target_name, request).await
 }
 

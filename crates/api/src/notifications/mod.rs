@@ -42,6 +42,7 @@ use crate::request::body::{
 use crate::request::headers::{IDEMPOTENCY_REPLAYED, KeyHeader, idempotency_key, traceparent};
 use crate::restore::wait_context;
 use crate::state::SharedApi;
+use crate::warnings::WarningHeaders;
 
 /// Extracts an id from the path. A malformed id gets the same 404 as an unknown one.
 pub struct Id<T>(pub T);
@@ -129,7 +130,7 @@ fn accepted_response(notification: Taken, replayed: bool) -> Response {
         Taken::Remembered(tombstone) => &tombstone.id,
     };
     let location = HeaderValue::try_from(["/v1/notifications/", id].concat());
-    let mut response = (StatusCode::ACCEPTED, Json(notification)).into_response();
+    let mut response = (StatusCode::ACCEPTED, WarningHeaders::of([&notification]), Json(notification)).into_response();
     if let Ok(location) = location {
         response.headers_mut().insert(header::LOCATION, location);
     }
@@ -235,7 +236,8 @@ pub async fn send_batch(
         results.data.extend(item_results);
         store_deadline::renew();
     }
-    Ok(Json(results).into_response())
+    let warnings = WarningHeaders::of(results.data.iter().filter_map(|item| item.notification.as_ref()));
+    Ok((warnings, Json(results)).into_response())
 }
 
 /// A batch with duplicate keys or too much nesting still counts in full against the rate limit.

@@ -82,12 +82,15 @@ fn finalize(document: &mut OpenApi) {
         if let Some(repeat) = &route.repeat {
             repeats::describe(operation, repeat);
         }
+        if matches!(route.method, Method::POST | Method::PUT) {
+            responses::add_warning_header(operation);
+        }
         responses::add_rate_limit_headers(operation);
         responses::move_to_components(operation, components);
         positions.append(operation);
         examples.add_to(operation);
     }
-    responses::declare_rate_limit_headers(components);
+    responses::declare_shared_headers(components);
     // Use `anyOf`: the response for a stored record has every member of the response for a tombstone, so it matches
     // both alternatives, which `oneOf` forbids.
     if let Some(RefOr::T(schema)) = components.schemas.get_mut("Taken")

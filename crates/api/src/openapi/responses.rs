@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use belfry_request::warnings::WarningCode;
 use serde_json::Value;
 use utoipa::openapi::extensions::Extensions;
 use utoipa::openapi::path::Operation;
@@ -12,6 +13,7 @@ use crate::problem::Code;
 
 /// Holds a problem response's name until [`move_to_components`] takes it.
 const NAME_EXTENSION: &str = "x-name";
+const WARNING_HEADER: &str = "Belfry-Warning";
 
 /// Replaces an operation's problem responses with references. A name lists the problem codes, as in
 /// `invalid-key_reused`, and ends in `.metered` if the response has the rate limit headers.
@@ -28,7 +30,26 @@ pub(super) fn move_to_components(operation: &mut Operation, components: &mut Com
     }
 }
 
-pub(super) fn declare_rate_limit_headers(components: &mut Components) {
+/// Adds the `Belfry-Warning` header to an operation's successful responses.
+pub(super) fn add_warning_header(operation: &mut Operation) {
+    for (status, response) in &mut operation.responses.responses {
+        if let RefOr::T(response) = response
+            && status.starts_with('2')
+        {
+            let reference = Ref::new(format!("#/components/headers/{WARNING_HEADER}"));
+            response.headers.insert(WARNING_HEADER.to_owned(), RefOr::Ref(reference));
+        }
+    }
+}
+
+pub(super) fn declare_shared_headers(components: &mut Components) {
+    let codes = Vec::from_iter(WarningCode::ALL.iter().map(|code| code.name())).join("`, `");
+    let description = format!(
+        "The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: \
+         `code; message=\"What is wrong. How to fix it.\"`. It may be absent from a replay. The codes are `{codes}`, \
+         and more may be added."
+    );
+    components.headers.insert(WARNING_HEADER.to_owned(), RefOr::T(text_header(&description)));
     for (name, description) in RATE_LIMIT_HEADERS {
         components.headers.insert(name.to_owned(), RefOr::T(text_header(description)));
     }

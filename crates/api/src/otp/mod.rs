@@ -21,6 +21,7 @@ use crate::request::auth::{Authorized, CanAdmin, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
 use crate::state::SharedApi;
+use crate::warnings::WarningHeaders;
 
 #[derive(Serialize, ToSchema)]
 pub struct CodeSent {
@@ -92,7 +93,8 @@ pub async fn send(
     let record =
         if replayed && api.deps.deliveries.live_store().is_some() { record.unwrap_or_default() } else { record? };
     let expires_at = record.map(|record| rfc3339(record.notification.expires_at));
-    Ok(with_replay_header((StatusCode::ACCEPTED, Json(CodeSent { expires_at, notification })), replayed))
+    let warnings = WarningHeaders::of([&notification]);
+    Ok(with_replay_header((StatusCode::ACCEPTED, warnings, Json(CodeSent { expires_at, notification })), replayed))
 }
 
 pub fn code_request_problem(api: &SharedApi, error: CodeRequestError) -> Problem {

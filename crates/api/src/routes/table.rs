@@ -12,12 +12,14 @@ use crate::repeats::Repeat::{Deduplicated, Irreversible, LastWriteWins, NoEffect
 use crate::repeats::{key, key_across_resets, key_or_token};
 use crate::request::auth::{CanAdmin, CanEditTemplates, CanSend};
 use crate::request::recipient_auth::{OwnDevices, OwnInbox, OwnPreferences, OwnSlack, OwnTopics};
-use crate::workflows::request::{RUN_LIST_PARAMETERS, RUN_PARAMETERS, TRIGGER_LIST_PARAMETERS};
+use crate::workflows::request::{
+    RUN_LIST_PARAMETERS, RUN_PARAMETERS, TRIGGER_LIST_PARAMETERS, TRIGGER_RUN_LIST_PARAMETERS,
+};
 use crate::{
     api_keys, api_reference, brands, broadcasts, categories, dead_letters, deliveries, engagement, events, health,
-    inbox, integrations, notifications, openapi, otp, outbox, pauses, preferences, privacy, promotions, receipts,
-    recipients, reset, restore, schedules, settings, slack, static_pages, store, suppressions, templates, topics,
-    webhook_endpoints, workflows,
+    inbox, integrations, missed, notifications, openapi, otp, outbox, pauses, preferences, privacy, promotions,
+    receipts, recipients, reset, restore, schedules, settings, slack, static_pages, store, suppressions, templates,
+    topics, webhook_endpoints, workflows,
 };
 
 operations! {
@@ -29,6 +31,7 @@ operations! {
     notifications::lists::search => Tenant, allow(Support), repeat(NoEffect);
     notifications::cancel => Tenant, allow_audited(Support), recorded_then_rerun(key::<CanSend>);
     notifications::cancellations::cancel_many => Tenant, allow_audited(Operate), recorded(key::<CanSend>);
+    missed::read => Local, query(missed::PARAMETERS), allow(View);
     engagement::read => Local, query(engagement::PARAMETERS), allow(View);
 
     // Workflows
@@ -56,7 +59,7 @@ operations! {
     workflows::triggers::list => Tenant, query(TRIGGER_LIST_PARAMETERS), allow(View);
     workflows::triggers::read => Tenant, allow(View);
     workflows::triggers::read_data => Tenant, allow_audited(Operate);
-    workflows::runs::list_for_trigger => Tenant, query(RUN_LIST_PARAMETERS), allow(View);
+    workflows::runs::list_for_trigger => Tenant, query(TRIGGER_RUN_LIST_PARAMETERS), allow(View);
     workflows::runs::list_for_recipient => Recipient, query(RUN_LIST_PARAMETERS);
     workflows::runs::read => Tenant, query(RUN_PARAMETERS), allow(View);
     workflows::runs::count_by_step => Tenant, allow(View);

@@ -27,6 +27,7 @@ use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
 use crate::state::{Api, SharedApi};
+use crate::warnings::WarningHeaders;
 
 /// Query parameters for creating or updating a schedule.
 pub const PUT_PARAMS: &[&str] = &["dry_run"];
@@ -51,14 +52,14 @@ async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Reque
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let node = parse_json(&body.bytes)?;
     let stored = StoredContent::load(api, caller, References::find(node.source().member("notification"))).await?;
-    let spec = api.deps.schedules.parse(stored.context(caller), name, &node).await.map_err(Problem::invalid)?;
+    let mut spec = api.deps.schedules.parse(stored.context(caller), name, &node).await.map_err(Problem::invalid)?;
     if let Some((format, field)) = find_newer_field(node.source()) {
         api.require_format(format, field).await?;
     }
     if let Some(field) = node.member("trigger").and_then(NewTrigger::member_needing_0_5) {
         api.require_format(StoreFormat::V0_5, field).await?;
     }
-    let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &spec)).await?;
+    let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &mut spec)).await?;
     if problems.is_empty() { Ok(spec) } else { Err(Problem::invalid(problems)) }
 }
 
@@ -105,21 +106,22 @@ pub async fn put(
     ScheduleName(name): ScheduleName,
     uri: Uri,
     request: Request,
-) -> Result<(StatusCode, Json<ScheduleView>), Problem> {
+) -> Result<(StatusCode, WarningHeaders, Json<ScheduleView>), Problem> {
     let mut params = QueryParams::from_uri(&uri, PUT_PARAMS);
     let dry_run = params.parsed("dry_run", "must be true or false", |text| text.parse().ok()).unwrap_or(false);
     params.finish()?;
     let (service, caller) = (&api.deps.schedules, &auth.caller);
     let definition = parse_definition(&api, caller, &name, request).await?;
+    let warnings = WarningHeaders(api.call_store("workflows", service.warnings(&caller.owner(), &definition)).await?);
     if dry_run {
         let preview = api.call_store("schedule", service.preview(caller, &name, &definition)).await?;
-        return Ok((StatusCode::OK, Json(ScheduleView::new(preview))));
+        return Ok((StatusCode::OK, warnings, Json(ScheduleView::new(preview))));
     }
     match api.call_store("write_schedule", service.put(caller, &name, &definition)).await? {
         PutScheduleResult::TooMany => Err(Problem::new(Code::TooManySchedules, limit_reached_message())),
         PutScheduleResult::Stored(saved) => {
             let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };
-            Ok((status, Json(ScheduleView::new(saved.value))))
+            Ok((status, warnings, Json(ScheduleView::new(saved.value))))
         }
     }
 }

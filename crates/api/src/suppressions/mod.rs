@@ -18,6 +18,7 @@ use belfry_domain::ChannelKind;
 use belfry_domain::suppression::Resubscription;
 use belfry_request::fields::FieldProblem;
 use belfry_request::instant::rfc3339;
+use belfry_request::warnings::{WarningCode, Warnings};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -28,6 +29,11 @@ use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::state::SharedApi;
+use crate::warnings::WarningHeaders;
+
+const DEFAULT_KIND_WARNING: &str = "A suppression without a kind is `manual`, so the address gets no login codes or \
+    receipts either. For an opt-out, lift it and use the kind `unsubscribe` (--kind unsubscribe). To block everything, \
+    name the kind `manual`.";
 
 type SuppressionPager = Pager<String, 100, MAX_SUPPRESSIONS_PER_PAGE, 128>;
 
@@ -145,19 +151,25 @@ pub async fn put(
     attempt: Attempt,
     auth: Authorized<CanSend>,
     request: Request,
-) -> Result<(StatusCode, Json<SuppressionView>), Problem> {
+) -> Result<(StatusCode, WarningHeaders, Json<SuppressionView>), Problem> {
+    let mut warnings = Warnings::default();
     let owner = auth.caller.owner();
     if attempt.is_repeat() {
         let id = attempt.select(&api, "suppression", String::new()).await?.parse().map_err(|_| Problem::not_found())?;
         let stored = api.call_store("suppress", api.directory.suppressions.get(&owner, id)).await?;
-        return Ok((StatusCode::OK, Json(SuppressionView::new(&owner, stored.ok_or_else(Problem::not_found)?))));
+        let view = SuppressionView::new(&owner, stored.ok_or_else(Problem::not_found)?);
+        return Ok((StatusCode::OK, WarningHeaders(warnings), Json(view)));
     }
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
     let suppressions = &api.directory.suppressions;
-    let write = suppressions.parse(&owner, &parse_json(&body.bytes)?, &catalog).map_err(Problem::invalid)?;
+    let node = parse_json(&body.bytes)?;
+    let write = suppressions.parse(&owner, &node, &catalog).map_err(Problem::invalid)?;
     let maybe_saved = match write {
         SuppressionWrite::New(suppression) => {
+            if node.member("kind").is_none() && suppression.category.is_none() {
+                warnings.add(WarningCode::SuppressionBlocksRequired, DEFAULT_KIND_WARNING);
+            }
             if let Some(id) = &suppression.brand {
                 let brand = api.call_store("brand", api.directory.brands.read(&owner, id)).await?;
                 // Only a workspace has preferences, where the person can see the suppression and undo it.
@@ -183,7 +195,7 @@ pub async fn put(
     // The response shows the address and the note, so the receipt gets only the id.
     attempt.select(&api, "suppression", saved.value.id(&owner).to_string()).await?;
     let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, Json(SuppressionView::new(&owner, saved.value))))
+    Ok((status, WarningHeaders(warnings), Json(SuppressionView::new(&owner, saved.value))))
 }
 
 /// Check an address

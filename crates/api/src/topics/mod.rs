@@ -12,6 +12,7 @@ use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::UNKNOWN_BRAND;
 use belfry_directory::topic_details::TopicDetails;
 use belfry_request::fields::FieldProblem;
+use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_workflows::topics::{SubscriberChangesRequest, has_topic, read_subscriber_changes};
 
 use self::request::{NewTopicDetails, RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};
@@ -24,10 +25,11 @@ use crate::paging::{NOT_FROM_RESPONSE, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
-use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::body::{MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES, parse_json};
 use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::request::recipient_auth::{KeyOrToken, OwnTopics};
 use crate::state::{Api, SharedApi};
+use crate::warnings::WarningHeaders;
 
 /// Add and remove subscribers
 ///
@@ -144,11 +146,13 @@ pub(crate) async fn put_topic(
     auth: Authorized<CanSend>,
     TopicPath(topic): TopicPath,
     request: Request,
-) -> Result<Json<TopicView>, Problem> {
+) -> Result<(WarningHeaders, Json<TopicView>), Problem> {
     let owner = auth.caller.owner();
     let precondition = Precondition::from_headers(request.headers());
-    let details =
-        api.parse_fields(request, |NewTopicDetails { title, brand }, _| Some(TopicDetails { title, brand })).await?;
+    let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
+    let details = body.parse(|NewTopicDetails { title, brand }, _| Some(TopicDetails { title, brand }))?;
+    // Unlike the parsed field, the source text tells `null` from an omitted brand.
+    let names_brand = body.json()?.source().member("brand").is_some();
     if let Some(brand) = &details.brand
         && api.call_store("brand", api.directory.brands.get(&owner, brand)).await?.is_none()
     {
@@ -161,14 +165,21 @@ pub(crate) async fn put_topic(
     let is_expected = |stored: &TopicDetails| {
         precondition.allows(Some(stored), &details) || stored.is_empty() && precondition.allows(None, &details)
     };
-    if !api
-        .call_store("topic_details", api.directory.topic_details.put_if(&owner, &topic, &details, is_expected))
-        .await?
-    {
-        return Err(Precondition::failure());
+    let put = api.directory.topic_details.put_if(&owner, &topic, &details, is_expected);
+    let previous = api.call_store("topic_details", put).await?.ok_or_else(Precondition::failure)?;
+    let mut warnings = Warnings::default();
+    if let Some(brand) = previous.brand.filter(|_| !names_brand) {
+        let message = format!(
+            "The request omits `brand`, which removed the topic from the brand {brand}, so opt-outs in that workspace \
+             no longer apply. Send it again with `brand`, or with null to remove the brand on purpose."
+        );
+        warnings.add(WarningCode::TopicBrandRemoved, message);
     }
     let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
-    Ok(Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }))
+    Ok((
+        WarningHeaders(warnings),
+        Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }),
+    ))
 }
 
 /// Delete a topic

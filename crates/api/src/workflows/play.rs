@@ -155,7 +155,9 @@ async fn play_and_render(
     let classes = category_classes(&workflow, &catalog.categories, &catalog.policy).map_err(invalid_definition)?;
     let workflow = workflow.with_classes(&classes);
     let document = request.scenario.unwrap_or_default();
-    let scenario = Scenario::parse(&document).map_err(invalid_scenario)?;
+    let mut scenario = Scenario::parse(&document).map_err(invalid_scenario)?;
+    scenario.required_classes =
+        catalog.policy.classes.keys().filter(|name| catalog.is_required(name)).cloned().collect();
     let max_runs = (MAX_DATA_BYTES / (document.to_string().len() * workflow.sends().count())).clamp(1, MAX_RUNS);
     let played =
         play_sandboxed(&workflow, &scenario, api.deps.services.loader.sandbox(), &owner.tenant, max_runs).await;

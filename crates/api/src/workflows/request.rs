@@ -17,6 +17,7 @@ use crate::request::query::QueryParams;
 use crate::state::SharedApi;
 
 pub(crate) const RUN_LIST_PARAMETERS: &[&str] = &["cursor", "limit", "time_zone"];
+pub(crate) const TRIGGER_RUN_LIST_PARAMETERS: &[&str] = &["cursor", "limit", "time_zone", "reached"];
 pub(crate) const TRIGGER_LIST_PARAMETERS: &[&str] = &["cursor", "limit", "cancel_key"];
 pub(crate) const RUN_PARAMETERS: &[&str] = &["time_zone"];
 
@@ -50,6 +51,7 @@ pub(super) struct ReadOptions {
     pub limit: u16,
     pub time_zone: Option<Zone>,
     pub cancel_key: Option<String>,
+    pub reached: Option<bool>,
 }
 
 impl ReadOptions {
@@ -59,8 +61,9 @@ impl ReadOptions {
         let time_zone =
             params.parsed("time_zone", "must be an IANA time zone such as Europe/Stockholm", |text| text.parse().ok());
         let cancel_key = params.bounded_text("cancel_key", MAX_NAME_CHARS);
+        let reached = params.parsed("reached", "must be true or false", |text| text.parse().ok());
         params.finish()?;
-        Ok(Self { after, limit, time_zone, cancel_key })
+        Ok(Self { after, limit, time_zone, cancel_key, reached })
     }
 }
 
@@ -78,4 +81,13 @@ pub struct TimeZoneParameter {
     /// The IANA time zone of the times in each step's `sentence`. Defaults to UTC.
     #[param(nullable = false, min_length = 1, max_length = 64)]
     pub time_zone: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ReachedParameter {
+    /// With `false`, lists one run for each person whom the trigger has reached on no channel, with the reason in
+    /// `unreached`. With `true`, lists the others. A page may be empty and still have a `next_cursor`.
+    #[param(nullable = false)]
+    pub reached: Option<bool>,
 }

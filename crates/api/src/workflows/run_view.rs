@@ -7,7 +7,7 @@ use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::workflow::{RunEnd, RunState, Step, StepExplanation, StepOutcome, Workflow};
 use belfry_domain::zone::Zone;
 use belfry_request::instant::rfc3339;
-use belfry_workflows::runs::{RunView, StepCounts};
+use belfry_workflows::runs::{RunView, StepCounts, Unreached, UnreachedKind};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -58,6 +58,31 @@ pub struct WorkflowRun {
     #[schema(required = false)]
     pub continued_in: Vec<String>,
     pub steps: Vec<RunStep>,
+    /// Only in a trigger's list with `reached=false`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub unreached: Option<UnreachedView>,
+}
+
+/// Why a trigger has not reached a person.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = Unreached)]
+pub struct UnreachedView {
+    /// `pending` while a message can still be sent, and then `unknown`, `missed` or `not_wanted`.
+    pub kind: String,
+    /// For `missed`, a stable identifier such as `no_address` or `suppressed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub cause: Option<String>,
+    /// What happened on each channel, for people. The wording may change.
+    pub reason: String,
+}
+
+impl From<&Unreached> for UnreachedView {
+    fn from(Unreached { kind, reason }: &Unreached) -> Self {
+        let cause = if let UnreachedKind::Missed(cause) = kind { Some(cause.to_string()) } else { None };
+        Self { kind: kind.name().into(), cause, reason: reason.clone() }
+    }
 }
 
 /// Why a run failed.
@@ -204,6 +229,7 @@ impl WorkflowRun {
             continued_in: run.continued_in.iter().map(ToString::to_string).collect(),
             items: run.items.iter().map(ToString::to_string).collect(),
             steps,
+            unreached: run.unreached.as_ref().map(Into::into),
         }
     }
 }

@@ -9,9 +9,10 @@ use belfry_workflows::runs::FailedRunOutcome;
 use serde_json::value::RawValue;
 
 use super::request::{
-    RUN_LIST_PARAMETERS, RUN_PARAMETERS, ReadOptions, TimeZoneParameter, TriggeredWorkflowName, WorkflowPager,
+    RUN_LIST_PARAMETERS, RUN_PARAMETERS, ReachedParameter, ReadOptions, TRIGGER_RUN_LIST_PARAMETERS, TimeZoneParameter,
+    TriggeredWorkflowName, WorkflowPager,
 };
-use super::run_view::{StepCountsList, WorkflowRun, WorkflowRunList};
+use super::run_view::{StepCountsList, WorkflowRun, WorkflowRunList, format_sentence_time};
 use crate::key_audit::KeyAudit;
 use crate::notifications::Id;
 use crate::openapi::{DeadLetterProblems, Identifier, ListProblems, PathIdProblems, ReadProblems};
@@ -62,7 +63,7 @@ pub(crate) async fn read(
     path = "/v1/triggers/{id}/runs",
     tag = "workflows",
     operation_id = "list_trigger_runs",
-    params(("id" = String, Path, pattern = "^trg_[0-9a-f]{24}$"), WorkflowPager, TimeZoneParameter),
+    params(("id" = String, Path, pattern = "^trg_[0-9a-f]{24}$"), WorkflowPager, TimeZoneParameter, ReachedParameter),
     responses((status = 200, description = "A page of runs.", body = WorkflowRunList), ReadProblems),
     security(("key" = []))
 )]
@@ -72,9 +73,15 @@ pub(crate) async fn list_for_trigger(
     Id(id): Id<TriggerId>,
     uri: Uri,
 ) -> Result<Json<WorkflowRunList>, Problem> {
-    let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
-    let list_future = api.deps.workflows.runs.list_trigger_runs(&owner, id, options.after, options.limit);
-    let page = api.call_store("list_runs", list_future).await?.ok_or_else(Problem::not_found)?;
+    let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, TRIGGER_RUN_LIST_PARAMETERS)?);
+    let runs = &api.deps.workflows.runs;
+    let list_future = runs.list_trigger_runs(&owner, id, options.after, options.limit);
+    let mut page = api.call_store("list_runs", list_future).await?.ok_or_else(Problem::not_found)?;
+    if let Some(reached) = options.reached {
+        let format_time = |at| format_sentence_time(at, options.time_zone.as_ref());
+        page.items =
+            api.call_store("list_runs", runs.filter_by_reach(&owner, page.items, reached, &format_time)).await?;
+    }
     Ok(Json(WorkflowRunList::from_runs(&page, options.time_zone.as_ref())))
 }
 

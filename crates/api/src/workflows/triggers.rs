@@ -8,6 +8,7 @@ use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::{TEST_SUFFIX, TriggerId};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
+use belfry_request::warnings::Warnings;
 use belfry_workflows::triggers::{
     CancelOutcome, CancelRequest, NewTopicNotification, NewTrigger, NewWorkflowCancellation, TriggerArrival,
     TriggerOutcome, TriggerReceipt, TriggerTarget,
@@ -35,6 +36,7 @@ use crate::request::body::{
 use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
 use crate::state::{Api, SharedApi, needs_upgrade_problem};
 use crate::topics::request::TopicPath;
+use crate::warnings::WarningHeaders;
 
 /// Trigger a workflow
 ///
@@ -72,8 +74,8 @@ pub(crate) async fn trigger(
 
 /// Notify a topic's subscribers
 ///
-/// Sends one notification to each subscriber, except `actor`, `exclude` and those who have muted the topic. This is a
-/// trigger with a single `send` step, and is deduplicated and read like any other.
+/// Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is required, those who
+/// have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like any other.
 #[utoipa::path(
     post,
     path = "/v1/topics/{topic}/notifications",
@@ -140,8 +142,11 @@ async fn submit(
     body: &BufferedBody,
 ) -> Result<Response, Problem> {
     let json = parse_with_attachments(&body.bytes, "attachments")?;
-    let outcome = api.call_store("trigger", api.deps.workflows.triggers.trigger(caller, &arrival, &json)).await?;
-    outcome_to_response(outcome)
+    let mut warnings = Warnings::default();
+    let triggers = &api.deps.workflows.triggers;
+    let outcome =
+        api.call_store("trigger", triggers.trigger_with_warnings(caller, &arrival, &json, &mut warnings)).await?;
+    Ok((WarningHeaders(warnings), outcome_to_response(outcome)?).into_response())
 }
 
 /// Returns 421 if the tenant belongs to another region, unless the trigger is already stored here: a retry of a trigger
@@ -208,7 +213,7 @@ pub(crate) async fn cancel(
     audit: KeyAudit,
     TriggeredWorkflowName(name): TriggeredWorkflowName,
     request: Request,
-) -> Result<Json<WorkflowCancellation>, Problem> {
+) -> Result<(WarningHeaders, Json<WorkflowCancellation>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let mut cancellation = CancelRequest::parse(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     if let Some(ids) = &mut cancellation.recipients {
@@ -234,7 +239,7 @@ pub(crate) async fn cancel(
         .call_store("cancel_workflow", cancellations.cancel_selected(&owner, &name, &cancellation, triggers))
         .await?
     {
-        CancelOutcome::Cancelled(counts) => Ok(Json(counts.into())),
+        CancelOutcome::Cancelled(counts) => Ok((WarningHeaders(counts.warnings()), Json(counts.into()))),
         CancelOutcome::Refused(problem) => Err(Problem::invalid(vec![problem])),
     }
 }

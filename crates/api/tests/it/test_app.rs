@@ -164,6 +164,7 @@ fn workflow_service(services: &Arc<Services>, store: &Arc<SqliteStore>) -> Arc<W
         caps: store.clone(),
         holds: store.clone(),
         pauses: Arc::new(PauseCache::new(store.clone())),
+        circuits: Arc::new(Vec::new),
         run_event_sinks: Vec::new(),
         separate_live_store: None,
     })

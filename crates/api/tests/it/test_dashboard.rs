@@ -60,6 +60,10 @@ impl NodeServices for TestNode {
         vec!["test".into(), "live".into()]
     }
 
+    fn is_required_class(&self, _: &str) -> bool {
+        false
+    }
+
     fn spawn_drill(&self, _hop: Option<&str>) -> std::io::Result<DrillProcess> {
         Err(std::io::ErrorKind::Unsupported.into())
     }
@@ -94,6 +98,7 @@ pub fn admin_node(
         vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
         clock,
         rng: Arc::new(SystemRng),
+        telemetry: Arc::new(belfry_core::observe::NoopTelemetry),
         tasks: Arc::new(SystemTasks::default()),
         due_index: store,
         sso: None,

@@ -44,7 +44,7 @@ fn workflow_schedule() -> Value {
 }
 
 #[tokio::test]
-async fn a_broadcast_goes_to_the_subscribers_who_have_not_muted_the_topic() {
+async fn a_broadcast_leaves_out_those_who_have_muted_the_topic_unless_it_is_required() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "k", &broadcast_request()).await;
     let selection = r#"{"recipients": {"topic": "doc-7"}}"#;
@@ -53,6 +53,11 @@ async fn a_broadcast_goes_to_the_subscribers_who_have_not_muted_the_topic() {
     app.request(Method::PUT, "/v1/recipients/bob/topics/doc-7/mute").send().await;
     let response = upload(&app, &path, "application/json", selection).await;
     assert_eq!(response.json()["broadcast"]["rows"], 2, "{}", response.text);
+
+    let mut required = broadcast_request();
+    required["notification"]["class"] = "code".into();
+    let path = create_broadcast(&app, "required", &required).await;
+    assert_eq!(upload(&app, &path, "application/json", selection).await.json()["broadcast"]["rows"], 3);
 }
 
 #[tokio::test]

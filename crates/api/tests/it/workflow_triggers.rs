@@ -376,3 +376,103 @@ async fn a_trigger_shows_its_labels() {
         }
     }
 }
+
+fn warning_code(response: &TestResponse) -> Option<&str> {
+    assert!(response.status.is_success(), "{}", response.text);
+    response.header("belfry-warning")?.split(';').next()
+}
+
+#[tokio::test]
+async fn a_trigger_that_leaves_out_everyone_gets_a_warning() {
+    let app = delayed_mail_app().await;
+    for (key, to, expected) in [
+        ("alone", json!({"recipients": ["bob"]}), Some("no_recipients_left")),
+        ("two", json!({"recipients": ["ann", "bob"]}), None),
+        ("topic", json!({"recipients": ["bob"], "topics": ["buyers"]}), None),
+    ] {
+        let body = json!({"to": to, "actor": "bob", "data": {"order": 42}});
+        assert_eq!(warning_code(&post_with_key(&app, TRIGGER_PATH, key, &body).await), expected, "{key}");
+    }
+}
+
+#[tokio::test]
+async fn a_date_that_would_send_at_midnight_gets_a_warning() {
+    for (mut delay, due, expected) in [
+        (json!({"before": "1d"}), "2026-03-30", Some("date_without_local_time")),
+        (json!({"before": "1d"}), "2026-03-30T14:00:00Z", None),
+        (json!({"before": "1d", "local_time": "09:00"}), "2026-03-30", None),
+        (json!({"after": "9h"}), "2026-03-30", None),
+    ] {
+        delay["until"] = "{{ data.due }}".into();
+        let steps = json!([{"name": "wait", "delay": delay}, {"name": "mail", "send": {"template": "welcome"}}]);
+        let app = app_with_workflow_steps(steps).await;
+        let body = json!({"to": {"recipients": ["ann"]}, "data": {"due": due}});
+        assert_eq!(warning_code(&post_with_key(&app, TRIGGER_PATH, "k", &body).await), expected, "{delay} {due}");
+    }
+}
+
+#[tokio::test]
+async fn replacing_another_workspaces_trigger_gets_a_warning() {
+    let app = delayed_mail_app().await;
+    for (key, brand, expected) in [
+        ("1", "plain", None),
+        ("2", "north", None),
+        ("3", "north", None),
+        ("4", "south", Some("replaced_other_workspace")),
+    ] {
+        let fields = json!({"name": brand, "workspace": brand != "plain"});
+        app.request(Method::PUT, &format!("/v1/brands/{brand}")).json(&fields).send().await;
+        let mut body = order_trigger();
+        body["brand"] = brand.into();
+        body["replace"] = true.into();
+        assert_eq!(warning_code(&post_with_key(&app, TRIGGER_PATH, key, &body).await), expected, "{key}");
+        run_until_idle(&app.workflows.worker).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_cancellation_that_spares_a_message_by_default_gets_a_warning() {
+    let app = delayed_mail_app().await;
+    let mail = json!({"name": "mail", "send": {"template": "welcome"}});
+    for (key, mut definition, expected) in [
+        ("default", json!({"steps": [mail]}), Some("unsent_messages_kept")),
+        ("kept", json!({"steps": [mail], "keep_messages": true}), None),
+        ("stopped", json!({"steps": [mail], "keep_messages": false}), None),
+        ("waiting", json!({"steps": [{"name": "wait", "delay": "1h"}, mail]}), None),
+    ] {
+        definition["class"] = "receipt".into();
+        app.request(Method::PUT, "/v1/workflows/shipping").json(&definition).send().await;
+        trigger_and_process(&app, key, &json!({"to": {"recipients": ["ann"]}, "cancel_key": key})).await;
+        let response = post(&app, "/v1/workflows/shipping/cancel", &json!({"cancel_key": key})).await;
+        assert_eq!(warning_code(&response), expected, "{key}");
+    }
+}
+
+#[tokio::test]
+async fn the_closed_batches_of_someone_who_has_lost_access_can_be_cancelled() {
+    for (mut batch, mut filter, expected) in [
+        (json!({"key": "{{ data.title }}"}), json!({"group": "north"}), ["cancelled", "queued"]),
+        (json!({}), json!({"workflow": "shipping"}), ["cancelled", "cancelled"]),
+    ] {
+        batch["window"] = "1h".into();
+        batch["max_items"] = 2.into();
+        let steps = json!([{"name": "gather", "batch": batch}, {"name": "mail", "send": {"template": "digest"}}]);
+        let app = app_with_workflow_steps(steps).await;
+        for (key, group) in [("1", "north"), ("2", "south"), ("3", "north"), ("4", "south")] {
+            let body = json!({"to": {"recipients": ["ann", "bob"]}, "group": group, "data": {"title": group}});
+            trigger_and_process(&app, key, &body).await;
+        }
+        filter["recipient"] = "ann".into();
+        let mut request = json!({"filter": filter, "runs": true, "why": "access removed"});
+        while let Some(cursor) = post(&app, "/v1/cancellations", &request).await.json()["next_cursor"].as_str() {
+            request["cursor"] = cursor.into();
+        }
+        for (recipient, expected) in [("ann", expected), ("bob", ["queued"; 2])] {
+            let page = app.get(&format!("/v1/notifications?recipient={recipient}")).await.json();
+            let mut states =
+                Vec::from_iter(page["data"].as_array().unwrap().iter().filter_map(|item| item["state"].as_str()));
+            states.sort_unstable();
+            assert_eq!(states, expected, "{recipient} {filter}");
+        }
+    }
+}

@@ -44,6 +44,7 @@ impl Endpoint {
             belfry_client::Client::builder_without_key(&base_url)
                 .connect_timeout(connect_timeout)
                 .timeout(timeout)
+                .on_warning(|warning| eprintln!("warning: {warning}"))
                 .build()
         });
         Ok((client.clone()?, request))

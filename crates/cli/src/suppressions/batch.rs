@@ -96,6 +96,7 @@ mod tests {
             channel: ChannelKind::Email,
             address: address.into(),
             kind,
+            has_default_kind: false,
             has_stated_cause: false,
             category: None,
             is_marketing_only: false,

@@ -27,6 +27,8 @@ use super::survey::FileSummary;
 
 /// Maximum number of requests in flight.
 const MAX_CONCURRENT_REQUESTS: usize = 16;
+const KIND_QUESTION: &str = "Rows that name no kind block every message, including login codes and receipts. Import \
+    them as unsubscribes instead?";
 
 #[derive(Args)]
 pub struct ImportArgs {
@@ -77,6 +79,7 @@ pub async fn run(context: &CommandContext, args: &ImportArgs, client: &Client) -
     options.date_order = options.date_order.or(file_summary.date_order);
     let mut import = Import {
         parser: None,
+        answered_kind: ask_for_kind(args, &options, &file_summary.consent)?,
         batch: Batch::default(),
         consent: file_summary.consent,
         report,
@@ -92,7 +95,32 @@ pub async fn run(context: &CommandContext, args: &ImportArgs, client: &Client) -
     import.report.print()
 }
 
+/// On a terminal, asks for the kind of the rows that would otherwise block every class by default.
+fn ask_for_kind(
+    args: &ImportArgs,
+    options: &Options,
+    survey: &ConsentSurvey,
+) -> Result<Option<SuppressionKind>, CommandError> {
+    if args.kind.is_some() || !consent::can_ask() {
+        return Ok(None);
+    }
+    let mut parser = None;
+    for item in read_table(&args.file, &SCHEMA, options)? {
+        match item? {
+            Item::Header(header) => parser = Some(RowParser::new(header, options, None)),
+            Item::Row(row) if parser.as_ref().is_some_and(|parser| parser.imports_with_default_kind(&row, survey)) => {
+                let is_opt_out = consent::ask_without_default(KIND_QUESTION, "--kind")?;
+                return Ok(Some(if is_opt_out { SuppressionKind::Unsubscribe } else { SuppressionKind::Manual }));
+            }
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
 struct Import<'o> {
+    /// The kind that the user chose for the rows without one.
+    answered_kind: Option<SuppressionKind>,
     /// Set once a header has been read.
     parser: Option<RowParser<'o>>,
     batch: Batch,
@@ -141,8 +169,12 @@ impl<'o> Import<'o> {
             return self.batch.add_exported(row.line, request.to_string());
         }
         match parser.parse(row, &self.consent) {
-            Ok(request) => match parser.screen(row, &request, &self.consent) {
+            Ok(mut request) => match parser.screen(row, &request, &self.consent) {
                 Verdict::Import { warnings } => {
+                    if let Some(kind) = self.answered_kind.filter(|_| request.has_default_kind) {
+                        request.kind = kind;
+                        request.has_default_kind = false;
+                    }
                     request.warnings.iter().chain(&warnings).for_each(|warning| self.report.warn(row.line, warning));
                     self.report.duplicate_count += usize::from(!self.batch.add(row.line, &request));
                 }

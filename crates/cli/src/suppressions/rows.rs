@@ -62,6 +62,8 @@ pub struct SuppressionRequest {
     pub channel: ChannelKind,
     pub address: String,
     pub kind: SuppressionKind,
+    /// Whether `kind` is `manual` only because nothing names or implies a kind, and no category limits it.
+    pub has_default_kind: bool,
     /// Whether the row or `--kind` names a cause that holds whatever the contact's consent is.
     pub has_stated_cause: bool,
     pub category: Option<String>,
@@ -76,7 +78,11 @@ pub struct SuppressionRequest {
 
 impl SuppressionRequest {
     pub fn to_body(&self) -> Value {
-        let mut body = json!({ "channel": self.channel.name(), "address": self.address, "kind": self.kind.name() });
+        let mut body = json!({ "channel": self.channel.name(), "address": self.address });
+        // Without a kind, the server applies the same default and warns about it.
+        if !self.has_default_kind {
+            body["kind"] = self.kind.name().into();
+        }
         let until = self.until.map(|until| until.to_string());
         for (name, value) in
             [("category", &self.category), ("brand", &self.brand), ("until", &until), ("note", &self.note)]
@@ -130,6 +136,13 @@ impl<'o> RowParser<'o> {
         self.screen.check(&self.header, row, request, survey)
     }
 
+    pub fn imports_with_default_kind(&self, row: &Row, survey: &ConsentSurvey) -> bool {
+        let Ok(request) = self.parse(row, survey) else { return false };
+        request.has_default_kind
+            && self.restore_request(row).is_none()
+            && matches!(self.screen(row, &request, survey), Verdict::Import { .. })
+    }
+
     /// Counts the row's consent values in the first pass over the file.
     pub fn observe(&self, row: &Row, survey: &mut ConsentSurvey) {
         if self.screen.has_consent_columns()
@@ -177,8 +190,8 @@ impl<'o> RowParser<'o> {
         let implied = self.screen.opt_out(row, channel).or_else(|| self.screen.guess(row, channel, survey));
         let implied = implied.filter(|_| stated_kind.is_none());
         let header_kind = self.event_column.map(|column| column.kind);
-        let kind =
-            stated_kind.or(implied.map(|implied| implied.kind)).or(header_kind).unwrap_or(SuppressionKind::Manual);
+        let known_kind = stated_kind.or(implied.map(|implied| implied.kind)).or(header_kind);
+        let kind = known_kind.unwrap_or(SuppressionKind::Manual);
         let has_stated_cause = row_kind.or(failure_kind).is_some();
         let is_marketing_only = category.is_none() && implied.is_some_and(|implied| implied.is_marketing_only);
         let until = self.cell(row, "until").and_then(|(column, text)| {
@@ -193,6 +206,7 @@ impl<'o> RowParser<'o> {
             channel,
             address,
             kind,
+            has_default_kind: known_kind.is_none() && category.is_none(),
             has_stated_cause,
             category,
             is_marketing_only,

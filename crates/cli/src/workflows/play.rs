@@ -11,9 +11,9 @@ use belfry_workflows::scenario::{MAX_SCENARIO_BYTES, PlayedMessage, PlayedRun, R
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::CommandContext;
 use crate::exit::{CommandError, Exit};
 use crate::terminal::{Colour, Format, OutputStyle, format_table, print, print_json};
+use crate::{CliConfig, CommandContext};
 
 #[derive(Args)]
 pub struct TestArgs {
@@ -42,8 +42,8 @@ pub fn run(context: &CommandContext, args: &TestArgs) -> anyhow::Result<Exit> {
     let classes: Vec<&str> = config.channels_by_class.keys().map(String::as_str).collect();
     let workflow = load_file(&path, &classes).map_err(|problems| usage_error(problems.join("\n  ")))?;
     let default_scenario_path = || path.with_file_name("scenarios").join(path.file_name().unwrap_or_default());
-    let mut report = simulate_scenario_file(&workflow, &args.scenario.clone().unwrap_or_else(default_scenario_path))
-        .map_err(usage_error)?;
+    let scenario_path = args.scenario.clone().unwrap_or_else(default_scenario_path);
+    let mut report = simulate_scenario_file(&workflow, &scenario_path, &config).map_err(usage_error)?;
     let templates = args.templates.as_ref().unwrap_or(&config.templates_path);
     let catalog = TemplateCatalog::load_with_built_in(templates).map_err(crate::templates::compile_error)?;
     report.render(&catalog, |name| config.channels_by_class.get(name).cloned().unwrap_or_default());
@@ -54,9 +54,11 @@ pub fn run(context: &CommandContext, args: &TestArgs) -> anyhow::Result<Exit> {
     Ok(if report.problems.is_empty() { Exit::Ok } else { Exit::Findings })
 }
 
-fn simulate_scenario_file(workflow: &Workflow, path: &Path) -> Result<Report, String> {
-    let scenario = Scenario::parse(&read_document(path, MAX_SCENARIO_BYTES)?);
-    scenario.and_then(|scenario| play(workflow, &scenario)).map_err(|problem| format!("{}: {problem}", path.display()))
+fn simulate_scenario_file(workflow: &Workflow, path: &Path, config: &CliConfig) -> Result<Report, String> {
+    let in_file = |problem| format!("{}: {problem}", path.display());
+    let mut scenario = Scenario::parse(&read_document(path, MAX_SCENARIO_BYTES)?).map_err(in_file)?;
+    scenario.required_classes.clone_from(&config.required_classes);
+    play(workflow, &scenario).map_err(in_file)
 }
 
 /// Formats a time in the recipient's time zone. Seconds are left out if they are zero.

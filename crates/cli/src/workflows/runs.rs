@@ -39,6 +39,9 @@ pub struct ListArgs {
     /// The failed runs of all workflows, latest failure first
     #[arg(long, group = "selection")]
     failed: bool,
+    /// With a trigger: only the people whom it has reached on no channel, and why
+    #[arg(long, conflicts_with_all = ["recipient", "failed"])]
+    not_reached: bool,
     /// Maximum number of results
     #[arg(long, default_value_t = 50)]
     limit: usize,
@@ -114,6 +117,9 @@ pub async fn status(context: &CommandContext, client: &Client, args: &StatusArgs
 }
 
 pub async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> anyhow::Result<Exit> {
+    if let Some(id) = args.trigger.filter(|_| args.not_reached) {
+        return list_unreached(context, client, id, args.limit).await;
+    }
     let path = match (args.trigger, &args.recipient) {
         (Some(id), _) => format!("/v1/triggers/{id}/runs"),
         (None, Some(recipient)) if !args.failed => format!("/v1/recipients/{}/runs", path_segment(recipient)),
@@ -126,6 +132,26 @@ pub async fn list(context: &CommandContext, client: &Client, args: &ListArgs) ->
     };
     let headers = ["ID", "WORKFLOW", "RECIPIENT", "STATE", "STEP", "ERROR"];
     Listing::fetch(client, &path, args.limit).await?.print(context, "runs", &headers, to_row)
+}
+
+async fn list_unreached(
+    context: &CommandContext,
+    client: &Client,
+    id: TriggerId,
+    limit: usize,
+) -> anyhow::Result<Exit> {
+    let path = format!("/v1/triggers/{id}");
+    let request = Request::from_path(Method::GET, &format!("{path}/runs")).query("reached", "false");
+    let listing = Listing::fetch_with_flags(client, &request, limit, |_| None).await?;
+    if context.output.format == Format::Table {
+        // Only the trigger knows of the people who have no run.
+        let trigger = client.get(&path).await?.error_for_status()?;
+        print(&format!("{}\n", format_trigger(&context.output, &trigger.body)))?;
+    }
+    let to_row = |run: &Value| {
+        [json_cells(run, &["recipient", "id"]), json_cells(&run["unreached"], &["kind", "reason"])].concat()
+    };
+    listing.print(context, "runs whose recipient was not reached", &["RECIPIENT", "RUN", "RESULT", "REASON"], to_row)
 }
 
 impl FailedRunArgs {

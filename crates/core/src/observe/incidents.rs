@@ -28,10 +28,11 @@ pub enum IncidentKind {
     EncryptionKeyMissing,
     HistoryDown,
     HistoryWentBack,
+    RequiredMissed,
 }
 
 impl IncidentKind {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::StoreUnavailable,
         Self::StoreLostWrites,
         Self::HeldAfterRestore,
@@ -49,6 +50,7 @@ impl IncidentKind {
         Self::EncryptionKeyMissing,
         Self::HistoryDown,
         Self::HistoryWentBack,
+        Self::RequiredMissed,
     ];
 
     #[must_use]
@@ -71,6 +73,7 @@ impl IncidentKind {
             Self::EncryptionKeyMissing => "encryption_key_missing",
             Self::HistoryDown => "history_down",
             Self::HistoryWentBack => "history_went_back",
+            Self::RequiredMissed => "required_missed",
         }
     }
 
@@ -87,6 +90,7 @@ impl IncidentKind {
                 | Self::WorkerStalled
                 | Self::EncryptionKeyMissing
                 | Self::HistoryDown
+                | Self::RequiredMissed
                 | Self::HistoryWentBack
         )
     }
@@ -101,6 +105,7 @@ impl IncidentKind {
                 | Self::DuplicatesNearWindowEnd
                 | Self::SetupRefused
                 | Self::Expired
+                | Self::RequiredMissed
                 | Self::EventsLost
                 | Self::HistoryWentBack
         )

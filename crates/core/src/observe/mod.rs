@@ -12,6 +12,7 @@ mod history;
 pub mod incidents;
 pub mod log_throttle;
 mod maintenance;
+pub mod misses;
 pub mod outcome_counter;
 pub mod outcomes;
 mod smtp_in;
@@ -22,6 +23,7 @@ mod workflows;
 use std::time::Duration;
 
 use belfry_domain::breaker::CircuitOpenReason;
+use belfry_domain::ending::MissCause;
 use belfry_domain::endpoint::DisabledReason;
 use belfry_domain::login_code::CodeVerdict;
 use belfry_domain::outcome::OutcomeKind;
@@ -93,6 +95,14 @@ pub enum TelemetryEvent {
         channel: ChannelKind,
         provider: String,
         telemetry: StepTelemetry,
+    },
+    /// Messages in a required class did not reach their people.
+    RequiredMissed(Box<misses::Miss>),
+    /// Of the last hour's required messages on all nodes, too many were missed because of people's addresses.
+    HighMissRate {
+        cause: MissCause,
+        missed_count: u64,
+        total_count: u64,
     },
     /// The store rejected a settle because its fence was stale.
     SettleRefused {

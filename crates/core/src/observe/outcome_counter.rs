@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use belfry_domain::ending::AlertRule;
 use belfry_domain::funnel::{Stage, Stages};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, DeliveryId, Notification, NotificationId, UnixMs};
 
 use super::funnels::{Funnel, Funnels, Source};
+use super::misses::{Miss, MissGroup};
 use super::outcomes::{OUTCOMES, OutcomeCounts, Outcomes};
 use super::{TelemetryEvent, TelemetrySink};
 
@@ -58,12 +60,14 @@ impl OutcomeTally {
         source.write_key(&mut self.key_buffer);
         update(&mut self.counts, &notification.tenant, |environments| {
             update(environments, &notification.environment, |minutes| {
-                let MinuteCounts { outcomes, funnels, broadcasts } =
-                    minutes.entry(UnixMs(at.0 - at.0 % MINUTE_MS)).or_default();
+                let MinuteCounts { outcomes, funnels, broadcasts } = minutes.entry(start_of_minute(at)).or_default();
                 if reached().next().is_some() {
                     outcomes.channels.update(delivery.channel.name(), add_stages);
                     outcomes.providers.update(&delivery.lane.provider, add_stages);
                     outcomes.templates.update(source.template, add_stages);
+                }
+                if stages.contains(Stage::Sent) {
+                    outcomes.misses.tried.add(&delivery.class, 1);
                 }
                 let funnel = Funnel::new(stages, delivery.channel);
                 if funnel != Funnel::default() {
@@ -75,6 +79,10 @@ impl OutcomeTally {
             });
         });
     }
+}
+
+const fn start_of_minute(at: UnixMs) -> UnixMs {
+    UnixMs(at.0 - at.0 % MINUTE_MS)
 }
 
 /// Like the entry API, but copies the key only if it is new.
@@ -89,6 +97,20 @@ fn update<T: Default>(map: &mut BTreeMap<String, T>, key: &str, modify: impl FnO
 pub struct OutcomeCounter(Mutex<OutcomeTally>);
 
 impl OutcomeCounter {
+    pub fn add_miss(&self, miss: &Miss, now: UnixMs) {
+        let mut tally = self.lock();
+        let environments = tally.counts.entry(miss.owner.tenant.clone()).or_default();
+        let minutes = environments.entry(miss.owner.environment.clone()).or_default();
+        minutes.entry(start_of_minute(now)).or_default().outcomes.misses.add_group(&MissGroup::new(miss, now));
+        if miss.is_live() && miss.cause.alert_rule() == AlertRule::AtHighRate {
+            let counts = &mut minutes.entry(start_of_minute(miss.sent_at.unwrap_or(now))).or_default().outcomes.misses;
+            counts.address_misses.add(miss.cause.name(), miss.count);
+            if miss.sent_at.is_none() {
+                counts.tried.add(&miss.class, miss.count);
+            }
+        }
+    }
+
     /// Returns the counts, with at most `max_unattributed` deliveries to look up. The others stay.
     #[must_use]
     pub fn take(&self, max_unattributed: usize) -> OutcomeTally {
@@ -106,8 +128,12 @@ impl OutcomeCounter {
 }
 
 impl dyn TelemetrySink {
-    /// Counts the stages that a confirmed write has `reached`.
+    /// Counts the stages that a confirmed write has `reached`, and reports a miss. Without the notification, both
+    /// happen once the writer of the statistics has read it.
     pub fn count_stages(&self, delivery: &Delivery, reached: Stages, notification: Option<&Notification>) {
+        if reached.contains(Stage::Missed) {
+            self.report_misses(notification.and_then(|notification| Miss::of_delivery(delivery, notification)));
+        }
         let Some(counter) = self.outcome_counter().filter(|_| !reached.is_empty()) else { return };
         let mut tally = counter.lock();
         if let Some(notification) = notification {

@@ -7,6 +7,8 @@ use std::time::Duration;
 use belfry_domain::funnel::Stage;
 use serde::{Deserialize, Serialize};
 
+use super::misses::MissCounts;
+
 /// The name under which messages without a template are counted.
 pub const NO_TEMPLATE: &str = "(none)";
 /// The name of the group that the smallest groups are merged into.
@@ -118,6 +120,9 @@ pub struct Outcomes {
     pub channels: OutcomeGroups,
     pub providers: OutcomeGroups,
     pub templates: OutcomeGroups,
+    /// Releases before 0.6 ignore this field, and drop it when they add to the bucket.
+    #[serde(default, skip_serializing_if = "MissCounts::is_empty")]
+    pub misses: MissCounts,
 }
 
 impl Outcomes {
@@ -131,6 +136,7 @@ impl Outcomes {
             groups.add_all(added_groups);
             groups.keep_largest(MAX_GROUPS);
         }
+        self.misses.add_all(&other.misses);
     }
 }
 

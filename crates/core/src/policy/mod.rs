@@ -154,6 +154,12 @@ pub enum EnvironmentRule {
 static DEFAULT_ADMISSION_RULES: LazyLock<AdmissionRules> = LazyLock::new(AdmissionRules::default);
 
 impl Policy {
+    /// Whether a class is configured, and its messages must arrive.
+    #[must_use]
+    pub fn is_required(&self, class: &str) -> bool {
+        self.classes.get(class).is_some_and(|class| class.required)
+    }
+
     /// Whether the emails of a class have an unsubscribe link.
     #[must_use]
     pub fn offers_unsubscribe(&self, class: &str) -> bool {

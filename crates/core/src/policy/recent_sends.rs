@@ -12,6 +12,8 @@ use crate::ports::deliveries::Owner;
 
 /// How long after a message a reply can answer it.
 pub const REPLY_WINDOW: Duration = Duration::from_secs(72 * 3_600);
+/// How long a send is kept. A reply after [`REPLY_WINDOW`] answers no message, but still finds its tenant by the sends.
+pub const LATE_REPLY_WINDOW: Duration = Duration::from_secs(14 * 24 * 3_600);
 /// Sends kept per owner and sender. The newest may fail, and a reply then answers an earlier one.
 pub const MAX_SENDS_PER_OWNER: usize = 4;
 const MAX_SENDS: usize = 128;
@@ -37,7 +39,7 @@ pub struct RecentSends {
 
 impl Document for RecentSends {
     fn retain_until(&self) -> Option<UnixMs> {
-        Some(self.sends.iter().map(|send| send.at).max().unwrap_or(UnixMs(0)).plus(REPLY_WINDOW))
+        Some(self.sends.iter().map(|send| send.at).max().unwrap_or(UnixMs(0)).plus(LATE_REPLY_WINDOW))
     }
 }
 
@@ -49,24 +51,24 @@ impl RecentSends {
         vault.replace(document_key(address_hash).into(), add).await
     }
 
-    /// Returns the sends within [`REPLY_WINDOW`].
+    /// Returns the sends after `since`.
     ///
     /// # Errors
     /// [`StoreError`]: safe to retry.
-    pub async fn load(vault: &Vault, address_hash: &str, now: UnixMs) -> Result<Self, StoreError> {
+    pub async fn load(vault: &Vault, address_hash: &str, since: UnixMs) -> Result<Self, StoreError> {
         let stored = vault.get::<Self>(document_key(address_hash)).await.or_else(StoreError::absent_if_missing_key)?;
         let mut recent = stored.unwrap_or_default();
-        recent.remove_expired(now);
+        recent.retain_after(since);
         Ok(recent)
     }
 
-    fn remove_expired(&mut self, now: UnixMs) {
-        self.sends.retain(|send| now < send.at.plus(REPLY_WINDOW));
-        self.dropped_at = self.dropped_at.filter(|at| now < at.plus(REPLY_WINDOW));
+    fn retain_after(&mut self, since: UnixMs) {
+        self.sends.retain(|send| send.at > since);
+        self.dropped_at = self.dropped_at.filter(|at| *at > since);
     }
 
     fn add(&mut self, new: &RecentSend) {
-        self.remove_expired(new.at);
+        self.retain_after(new.at.minus(LATE_REPLY_WINDOW));
         let mut kept_count = 1;
         self.sends.retain(|send| {
             if send.owner != new.owner || send.sender != new.sender {

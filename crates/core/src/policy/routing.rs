@@ -132,6 +132,17 @@ impl Policy {
             .unwrap_or(UNSERVED_PROVIDER)
     }
 
+    /// Whether a delivery that was meant for a real person went to the outbox because its channel had no provider. The
+    /// outbox is deliberate outside `live`, under a rule for `live`, in a route, and while no provider is real.
+    #[must_use]
+    pub fn fell_back_to_outbox(&self, delivery: &Delivery, environment: &str) -> bool {
+        delivery.lane.provider == OUTBOX_PROVIDER
+            && environment == "live"
+            && !self.environments.contains_key(environment)
+            && self.channel_providers(delivery.channel).all(|route| route.provider != OUTBOX_PROVIDER)
+            && self.has_real_provider()
+    }
+
     /// Chooses a provider of the message's route: by weight for email and SMS, and otherwise by device.
     #[must_use]
     pub fn provider_in_route(

@@ -242,6 +242,16 @@ pub trait Provider: Send + Sync + 'static {
         true
     }
 
+    /// Returns the `max_segments` setting of an SMS provider.
+    fn max_sms_segments(&self) -> Option<u16> {
+        None
+    }
+
+    /// Whether a brand with this `sms_from` would replace one of the provider's `senders`.
+    fn loses_sender_to_brand(&self, _sms_from: &str) -> bool {
+        false
+    }
+
     /// Returns why the message does not fit its template at the provider, if that is cached. Unlike
     /// [`Self::unsupported_content`], the result can differ between nodes and over time.
     fn template_mismatch(&self, _message: &RenderedContent) -> Option<String> {

@@ -1,5 +1,5 @@
-//! Keeps an outage from using up the `resend_limit` of at-least-once messages. The first resend is prompt. A later one
-//! waits until another call to the same destination has succeeded, or goes as a trial.
+//! Keeps an outage from using up the `resend_limit` of at-least-once messages. The first resend follows after a short
+//! delay. A later one waits until another call to the same destination has succeeded, or goes as a trial.
 //!
 //! Times are on the wall clock, because they are compared with calls that other nodes made.
 
@@ -7,14 +7,22 @@ use std::time::Duration;
 
 use super::IDLE_TIMEOUT;
 use crate::breaker::CircuitBreaker;
+use crate::class::Class;
 use crate::delivery::Delivery;
+use crate::lane::Priority;
 use crate::outcome::OutcomeKind;
+use crate::retry::scale_by_jitter;
 use crate::time::UnixMs;
 use crate::timeline::{TimelineEntry, TimelineEvent};
 
 const MIN_TRIAL_INTERVAL: Duration = Duration::from_secs(60);
 /// Long, because each failed trial may park a message.
 const MAX_TRIAL_INTERVAL: Duration = Duration::from_secs(30 * 60);
+/// Below high priority, how long after its previous call a message's last resend may become a trial.
+const LAST_RESEND_DELAY: Duration = Duration::from_secs(15 * 60);
+/// The least time between a server error and the first resend, at high priority and below it.
+const URGENT_FIRST_RESEND_DELAY: Duration = Duration::from_secs(5);
+const FIRST_RESEND_DELAY: Duration = Duration::from_secs(27);
 
 /// A second or later resend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,9 +31,30 @@ pub struct LaterResend {
     pub failed_at: UnixMs,
     /// When the resend is made even without a sign of recovery.
     pub deadline: UnixMs,
+    /// The resend does not go as a trial before this time, unless an operator asks for one.
+    pub earliest_trial_at: UnixMs,
+}
+
+impl LaterResend {
+    /// Postpones the trial of a message that is parked if this resend fails, unless the message is urgent.
+    #[must_use]
+    pub fn as_last(self, priority: Priority) -> Self {
+        if priority == Priority::High {
+            return self;
+        }
+        Self { earliest_trial_at: self.failed_at.plus(LAST_RESEND_DELAY), ..self }
+    }
 }
 
 impl Delivery {
+    /// Returns the least time between a server error and the first resend, so that one short outage does not fail both
+    /// calls. It is at most the class's longest retry delay, and half of the time until the expiry.
+    #[must_use]
+    pub fn first_resend_delay(&self, class: &Class, now: UnixMs, jitter: u64) -> Duration {
+        let delay = if self.lane.priority == Priority::High { URGENT_FIRST_RESEND_DELAY } else { FIRST_RESEND_DELAY };
+        (delay + scale_by_jitter(delay / 6, jitter)).min(class.retry.max_delay).min(self.expires_at.since(now) / 2)
+    }
+
     /// Returns the next call if it is a second or later resend, and not the first call to a provider. It waits for at
     /// most half of the time that was left until the expiry, or until the provider forgets its idempotency key.
     #[must_use]
@@ -39,7 +68,11 @@ impl Delivery {
         let failed_at = self.timeline.entries.iter().rfind(is_unknown)?.at;
         let window_end = idempotency_window_end.filter(|end| *end > failed_at);
         let last_chance = window_end.map_or(self.expires_at, |end| end.min(self.expires_at));
-        Some(LaterResend { failed_at, deadline: failed_at.plus(last_chance.since(failed_at) / 2) })
+        Some(LaterResend {
+            failed_at,
+            deadline: failed_at.plus(last_chance.since(failed_at) / 2),
+            earliest_trial_at: failed_at.plus(MIN_TRIAL_INTERVAL),
+        })
     }
 }
 
@@ -121,7 +154,7 @@ impl ResendGate {
         self.note_failure_at(resend.failed_at);
         let quiet_at = self.last_failure_at.plus(MIN_TRIAL_INTERVAL);
         let due_at = quiet_at.clamp(self.trial_due_at, self.trial_due_at.plus(MAX_TRIAL_INTERVAL));
-        let is_due = now >= due_at.max(resend.failed_at.plus(MIN_TRIAL_INTERVAL));
+        let is_due = now >= due_at.max(resend.earliest_trial_at);
         !self.is_trial_running && (is_due || self.is_trial_requested)
     }
 
@@ -163,7 +196,8 @@ mod tests {
         UnixMs(1_800_000_000_000 + minutes * 60_000)
     }
 
-    const RESEND: LaterResend = LaterResend { failed_at: minute(0), deadline: minute(1_000) };
+    const RESEND: LaterResend =
+        LaterResend { failed_at: minute(0), deadline: minute(1_000), earliest_trial_at: minute(1) };
 
     /// Returns the minutes at which trials are made, if each fails.
     fn trial_minutes(mut gate: ResendGate, has_other_failures: bool) -> Vec<i64> {

@@ -21,8 +21,9 @@ use crate::admission::MAX_RECHECK_INTERVAL;
 use crate::class::Class;
 use crate::delivery::{DeferReason, Delivery, ParkReason, State, StateName};
 use crate::digest::MERGE_GRACE_PERIOD;
+use crate::ending::Subject;
 use crate::failover::FailoverCause;
-use crate::funnel::Stages;
+use crate::funnel::{Stage, Stages};
 use crate::outcome::{DuplicateProtection, OutcomeKind, ReasonCode};
 use crate::time::UnixMs;
 use crate::timeline::{ReceiptKind, TimelineEvent};
@@ -115,7 +116,11 @@ pub fn step(
         builder.apply_reports();
     }
     builder.updated.rev += 1;
-    let reached = builder.updated.stages().difference(delivery.stages());
+    let mut reached = builder.updated.stages().difference(delivery.stages());
+    let is_missed = |delivery| Subject::Delivery(delivery).miss_cause().is_some();
+    if class.required && is_missed(&builder.updated) && !is_missed(delivery) {
+        reached = reached.with(Stage::Missed);
+    }
     Ok(Transition { next: builder.updated, telemetry: builder.telemetry, reached })
 }
 

@@ -332,7 +332,10 @@ fn start_step<'w>(
 
 /// Builds the reservation for a `throttle` step. The ledger's key omits the workflow's version, so that editing a
 /// workflow does not reset its throttles.
-fn plan_throttle_reservation(
+///
+/// # Errors
+/// The step's key cannot be rendered.
+pub fn plan_throttle_reservation(
     workflow: &Workflow,
     step: &Step,
     throttle: &ThrottleStep,

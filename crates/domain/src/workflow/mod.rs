@@ -26,6 +26,7 @@ mod wait;
 
 pub use advance::{
     ActionResult, FetchCall, JoinBatch, LateJoin, NextAction, ReserveThrottle, RunFacts, SendNotification, next_action,
+    plan_throttle_reservation,
 };
 pub use batch::{ItemDecision, decide_item};
 pub use branch::{Arm, ArmPath, FlatStep};

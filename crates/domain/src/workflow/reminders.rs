@@ -65,7 +65,7 @@ impl RunState {
         let Some(own_step) = workflow.step(index) else { return NextReminder::None };
         let mut later_steps = (workflow.steps.iter().skip(index.into()))
             .filter(|step| !step.arms.excludes(&own_step.arms))
-            .skip_while(|step| !matches!(step.kind, StepKind::Delay(_) | StepKind::Wait(_) | StepKind::Batch(_)));
+            .skip_while(|step| !step.takes_time());
         let (Some(delay_step), Some(reminder)) = (later_steps.next(), later_steps.next()) else {
             return NextReminder::None;
         };

@@ -122,6 +122,11 @@ impl Workflow {
         self
     }
 
+    /// Whether the workflow also reaches those who have muted its topic, because all its sends are in required classes.
+    pub fn ignores_mutes(&self, is_required: impl Fn(&str) -> bool) -> bool {
+        self.sends().all(|(_, send)| is_required(&send.class))
+    }
+
     /// Whether a plain cancellation spares a run's unsent messages.
     #[must_use]
     pub fn keeps_messages(&self) -> bool {
@@ -211,6 +216,27 @@ impl Step {
     #[must_use]
     pub const fn fetch(&self) -> Option<&FetchStep> {
         if let StepKind::Fetch(fetch) = &self.kind { Some(fetch) } else { None }
+    }
+
+    /// Whether this is a delay, a wait or a batch.
+    #[must_use]
+    pub const fn takes_time(&self) -> bool {
+        matches!(self.kind, StepKind::Delay(_) | StepKind::Wait(_) | StepKind::Batch(_))
+    }
+
+    /// Returns the field in which the step names a time on the recipient's clock.
+    #[must_use]
+    pub const fn local_time_field(&self) -> Option<&'static str> {
+        match &self.kind {
+            StepKind::Delay(delay) if delay.has_local_time() => Some("delay/local_time"),
+            StepKind::Batch(batch) => match &batch.windows {
+                Windows::Single(Window::LocalTime(_)) => Some("batch/window"),
+                Windows::Single(Window::Fixed(_))
+                | Windows::ByFrequency { daily: Window::Fixed(_), weekly: Window::Fixed(_), .. } => None,
+                Windows::ByFrequency { .. } => Some("batch/windows"),
+            },
+            _ => None,
+        }
     }
 
     /// Whether this step batches what the batch step `earlier` has merged. After a batch step with an `if`, a later one

@@ -12,7 +12,6 @@ use jiff::civil::{Date, DateTime, Time};
 use super::evaluator::{EvaluationError, Evaluator};
 use super::run::RunError;
 use super::timetable::PlannedTime;
-use super::validation::MAX_WAIT;
 use crate::duration::ConfigDuration;
 use crate::frequency::Frequency;
 use crate::schedule::{Cron, Recurrence};
@@ -20,6 +19,8 @@ use crate::time::UnixMs;
 use crate::zone::Zone;
 
 pub(super) const DAY: Duration = Duration::from_secs(24 * 3_600);
+/// How far ahead a delay or a wait can end if its time comes from the data.
+const MAX_TIME_AHEAD: Duration = Duration::from_secs(3 * 366 * 24 * 3_600);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,6 +119,13 @@ impl Delay {
         }
     }
 
+    /// Whether the delay ends at midnight only because the data has a date without a time of day.
+    pub(super) fn defaults_to_midnight(&self, zone: &Zone, evaluator: &dyn Evaluator) -> bool {
+        let Self::Until { time, before, after, local_time: None, .. } = self else { return false };
+        (*before + *after).as_secs().is_multiple_of(DAY.as_secs())
+            && render_time(time, zone, evaluator).is_ok_and(|time| time.date.is_some())
+    }
+
     pub(super) const fn has_local_time(&self) -> bool {
         matches!(self, Self::LocalTime { .. } | Self::Until { local_time: Some(_), .. })
     }
@@ -183,8 +191,8 @@ pub(super) fn render_time(
 }
 
 pub(super) fn check_not_too_far(time: UnixMs, now: UnixMs) -> Result<UnixMs, EvaluationError> {
-    if time.since(now) > MAX_WAIT {
-        return Err(invalid_time(&format!("the time is more than {} ahead", ConfigDuration(MAX_WAIT))));
+    if time.since(now) > MAX_TIME_AHEAD {
+        return Err(invalid_time(&format!("the time is more than {} ahead", ConfigDuration(MAX_TIME_AHEAD))));
     }
     Ok(time)
 }

@@ -37,6 +37,8 @@ pub struct PossibleSend<'w> {
     pub step: u8,
     pub name: &'w str,
     pub send: &'w SendStep,
+    /// The name of the delay before this step, if it ends at midnight because the data has only a date.
+    pub midnight_delay: Option<&'w str>,
 }
 
 /// Evaluates every expression that needs only the trigger, and returns the sends whose templates must render with its
@@ -53,6 +55,7 @@ pub fn check_trigger<'w>(
         TriggerCheck { workflow, evaluator, run: RunState::new(now), follows_batch: false, arms: BTreeMap::new() };
     let mut batches: Vec<&Step> = Vec::new();
     let mut possible_sends = Vec::new();
+    let mut midnight_delay: Option<&Step> = None;
     for (index, step) in (0_u8..).zip(&workflow.steps) {
         let arm = step.arms.0.last();
         let Some(&is_always_reached) = arm.map_or(Some(&true), |arm| check.arms.get(arm)) else { continue };
@@ -67,8 +70,15 @@ pub fn check_trigger<'w>(
             continue;
         }
         check.check_templates(step)?;
+        if step.takes_time() {
+            midnight_delay = check.ends_at_midnight(step).then_some(step);
+        }
         match &step.kind {
-            StepKind::Send(send) => possible_sends.push(PossibleSend { step: index, name: &step.name, send }),
+            StepKind::Send(send) => {
+                let delay = midnight_delay.filter(|delay| !delay.arms.excludes(&step.arms));
+                let midnight_delay = delay.map(|delay| delay.name.as_str());
+                possible_sends.push(PossibleSend { step: index, name: &step.name, send, midnight_delay });
+            }
             StepKind::StopIf(condition) => {
                 let stops_run = check.result_if_known(condition).map_err(to_data_error(step, "stop_if"))?;
                 if step_runs == Some(true) && stops_run == Some(true) {
@@ -106,6 +116,12 @@ impl TriggerCheck<'_> {
     fn needs_later_values(&self, expression: &str) -> bool {
         self.follows_batch && (mentions(expression, "items") || mentions(expression, "count"))
             || self.workflow.reads_result(expression)
+    }
+
+    fn ends_at_midnight(&self, step: &Step) -> bool {
+        let StepKind::Delay(delay) = &step.kind else { return false };
+        !step.text_templates().iter().any(|(_, template)| self.needs_later_values(template))
+            && delay.defaults_to_midnight(&self.workflow.fallback_zone, self.evaluator)
     }
 
     fn check_templates(&self, step: &Step) -> Result<(), DataError> {

@@ -208,6 +208,7 @@ impl<'c, 'a> Called<'c, 'a> {
     fn provider_event(&self, mut outcome: Outcome) -> DeliveryEvent {
         let &Attempt { engine, claim, provider, .. } = self.prepared.attempt;
         unknown_outcomes::delay_retry_for_receipt(provider, self.delivery, &mut outcome);
+        self.refusals().delay_first_resend(&mut outcome);
         if claim.inputs.as_deref().is_some_and(|inputs| engine.deps.renderer.contains_login_code(inputs)) {
             outcome.redact_long_numbers();
         }

@@ -10,6 +10,7 @@ use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::FailoverCause;
+use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::refusals::{LaterResend, ResendGate, recheck_delay};
 use belfry_domain::{DeliveryEvent, Outcome, ReasonCode, UnixMs};
 
@@ -200,7 +201,24 @@ impl<'e> CallRefusals<'e, '_> {
         if is_deduplicated && self.delivery.attempts < self.class.retry.max_attempts / 2 {
             return None;
         }
-        self.delivery.later_resend(window_end).filter(|resend| now < resend.deadline)
+        let resend = self.delivery.later_resend(window_end).filter(|resend| now < resend.deadline)?;
+        let is_last = self.delivery.attempts + 1 >= self.class.retry.max_attempts
+            || !is_deduplicated && self.delivery.unknown_outcomes >= self.class.resend_limit;
+        Some(if is_last { resend.as_last(self.delivery.lane.priority) } else { resend })
+    }
+
+    /// Delays the first resend after a server error, unless the provider deduplicates it. A failover ignores the delay.
+    pub(crate) fn delay_first_resend(&self, outcome: &mut Outcome) {
+        if let Outcome::Unknown { retry_after, reason } = outcome
+            && reason.code == ReasonCode::ProviderFailed
+            && self.delivery.unknown_outcomes == 0
+            && self.can_hold_resends()
+            && !matches!(self.provider.adapter.duplicate_protection(), DuplicateProtection::IdempotencyKey(_))
+        {
+            let deps = &self.engine.deps;
+            let delay = self.delivery.first_resend_delay(self.class, deps.clock.now(), deps.rng.jitter());
+            *retry_after = Some(delay).max(*retry_after);
+        }
     }
 
     fn resend_destination(&self) -> Destination {

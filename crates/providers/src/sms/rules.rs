@@ -29,6 +29,10 @@ pub struct SmsSender {
     /// The destination countries this sender applies to (ISO 3166-1 alpha-2). Empty means all.
     #[serde(default)]
     pub countries: Vec<String>,
+    /// Whether this sender takes precedence over a brand's `sms_from`. Omitted if false, which keeps the
+    /// `sender_fingerprint` that earlier releases stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overrides_brand: bool,
 }
 
 pub(crate) struct SmsRules {
@@ -109,16 +113,23 @@ impl SmsRules {
         UpstreamService::configured_sender(sender_circuit_key(self.sender(outgoing), &outgoing.address.0))
     }
 
-    /// Returns the brand's sender if the message has one, else the first configured one that applies.
+    pub fn loses_sender_to_brand(&self, sms_from: &str) -> bool {
+        self.senders.iter().any(|sender| !sender.overrides_brand && sender.from != sms_from)
+    }
+
+    /// Returns the first of `senders` that applies, else the brand's sender, else `from`. If the brand has a sender,
+    /// only the entries with `overrides_brand` apply.
     pub fn select_sender<'a>(&'a self, outgoing: &'a OutgoingMessage, country: Option<Id>) -> &'a str {
-        if let RenderedContent::Sms { from: Some(brand_sender), .. } = &outgoing.message {
-            return brand_sender;
-        }
+        let brand_sender = match &outgoing.message {
+            RenderedContent::Sms { from, .. } => from.as_deref(),
+            _ => None,
+        };
         let matches_message = |sender: &&SmsSender| {
-            (sender.classes.is_empty() || sender.classes.contains(&outgoing.class))
+            (sender.overrides_brand || brand_sender.is_none())
+                && (sender.classes.is_empty() || sender.classes.contains(&outgoing.class))
                 && (sender.countries.is_empty() || is_country_listed(country, &sender.countries))
         };
-        self.senders.iter().find(matches_message).map_or(&self.from, |sender| &sender.from)
+        self.senders.iter().find(matches_message).map_or(brand_sender.unwrap_or(&self.from), |sender| &sender.from)
     }
 
     /// Applies the rules to a message and returns the SMS to send.

@@ -44,6 +44,7 @@ use belfry_request::caller::Caller;
 use belfry_request::canonical::to_canonical_json;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
+use belfry_request::warnings::Warnings;
 
 use self::row_service::RowService;
 pub use self::workbook::ReadWorkbook;
@@ -123,9 +124,10 @@ impl BroadcastService {
         (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
         idempotency_key: &str,
         node: &Node<'_>,
+        warnings: &mut Warnings,
     ) -> Result<(Broadcast, String), Vec<FieldProblem>> {
         let now = self.now();
-        let request = request::parse_create_request(self, (caller, brands, templates), node, now).await?;
+        let request = request::parse_create_request(self, (caller, brands, templates), node, now, warnings).await?;
         let new_broadcast = NewBroadcast {
             id: BroadcastId::from_idempotency_key(
                 &caller.tenant,

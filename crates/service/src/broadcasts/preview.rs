@@ -10,6 +10,7 @@ use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, MAX_REPORTED_ROWS, RowProblem};
 use belfry_domain::{ChannelKind, NotificationId, State};
+use belfry_request::warnings::Warnings;
 
 use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
@@ -52,6 +53,7 @@ pub struct BroadcastPreview {
     /// Whether a row's email would lack the unsubscribe link that its class offers.
     pub lacks_unsubscribe: bool,
     pub has_literal_placeholders: bool,
+    pub warnings: Warnings,
     /// How the audience's columns were understood. Only on the first page.
     pub columns: Vec<ColumnUse>,
     /// The chunk to continue from; `None` on the last page.
@@ -162,12 +164,13 @@ impl BroadcastService {
         preview: &mut BroadcastPreview,
     ) -> Result<bool, StoreError> {
         let (mut zones_and_send_times, mut batch) = (Vec::new(), Vec::new());
-        for PreparedRow { line, zone, send_at, id, candidate } in prepared_rows {
+        for PreparedRow { line, zone, send_at, id, mut candidate, .. } in prepared_rows {
             preview.row_count += 1;
             if !seen_ids.insert(id) {
                 preview.duplicate_count += 1;
                 continue;
             }
+            preview.warnings.merge(std::mem::take(&mut candidate.warnings));
             match candidate.into_planned() {
                 Ok(new_notification) => {
                     zones_and_send_times.push((zone, send_at));

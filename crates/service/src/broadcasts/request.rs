@@ -20,6 +20,7 @@ use belfry_request::json::{Node, RawJson, parse};
 use belfry_request::object::{RequestObject as _, request};
 use belfry_request::rules;
 use belfry_request::schema::{self, Components, Kind, Object, PartialSchema as _, named_schema};
+use belfry_request::warnings::Warnings;
 use belfry_templates::people::People;
 use serde::{Deserialize, Serialize};
 
@@ -107,12 +108,20 @@ pub async fn parse_create_request(
     (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
     node: &Node<'_>,
     now: UnixMs,
+    warnings: &mut Warnings,
 ) -> Result<ParsedBroadcastRequest, Vec<FieldProblem>> {
     let mut notification_problems = Problems::default();
     let class = match NewBroadcast::read_fields(node, &mut Problems::default()).notification {
         Some(notification) => {
             let notification = Node::from(notification);
-            validate_notification(service, (caller, brands, templates), &notification, &mut notification_problems).await
+            validate_notification(
+                service,
+                (caller, brands, templates),
+                &notification,
+                &mut notification_problems,
+                warnings,
+            )
+            .await
         }
         None => None,
     };
@@ -138,6 +147,7 @@ async fn validate_notification(
     (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
     node: &Node<'_>,
     problems: &mut Problems,
+    warnings: &mut Warnings,
 ) -> Option<String> {
     let mut known_names = NewNotification::field_names_except(PER_ROW_MEMBERS);
     known_names.extend(AppSelection::field_names());
@@ -157,11 +167,9 @@ async fn validate_notification(
     let request = parse(request.as_bytes()).ok()?;
     let no_recipients = StoredRecipients::default();
     let uses_template = template.is_present();
-    for problem in service
-        .intake
-        .validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, People::default(), &request)
-        .await
-    {
+    let context = RequestContext { caller, recipients: &no_recipients, brands, templates };
+    let result = service.intake.validate(context, People::default(), &request).await;
+    for problem in result.map(|found| warnings.merge(found)).err().unwrap_or_default() {
         // Ignore errors in values that the rows will supply, since those are not known yet.
         let depends_on_row = problem.pointer.starts_with("/to")
             || (uses_template && ["/data", "/template"].iter().any(|prefix| problem.pointer.starts_with(prefix)));

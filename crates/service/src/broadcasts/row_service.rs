@@ -20,6 +20,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
+use belfry_domain::ending::Rejection;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Lane, NotificationId, UnixMs};
 use belfry_request::caller::Caller;
@@ -33,12 +34,15 @@ use super::profile_data::{NAME_VARIABLE, ProfileData};
 use super::row::{AudienceRow, BroadcastContent};
 use super::send_times::SendTimes;
 use crate::deliveries::DeliveryService;
+use crate::rejection::rejection_for;
 
 /// Result of accepting a batch of rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AcceptedRows {
     pub counts: BroadcastCounts,
     pub refused: Vec<RowProblem>,
+    /// One for each row that was refused, or that differs from an earlier row with its id.
+    pub rejections: Vec<Rejection>,
     /// The new notifications, each with the lanes of its deliveries.
     pub created: Vec<(NotificationId, Vec<Lane>)>,
 }
@@ -50,6 +54,8 @@ pub struct PreparedRow {
     pub(super) send_at: Option<UnixMs>,
     pub(super) id: NotificationId,
     pub(super) candidate: Candidate,
+    /// Set if the row is refused whatever its content.
+    rejection: Option<Rejection>,
 }
 
 impl PreparedRow {
@@ -227,15 +233,16 @@ impl RowService {
         if let Some(key) = prepared_rows.iter().find_map(|row| missing_key(row.candidate.problems())) {
             return Err(StoreError::for_missing_key(key));
         }
+        let rejections = Vec::from_iter(prepared_rows.iter().map(|row| row.rejection));
         let (rows, candidates): (Vec<_>, Vec<Candidate>) =
             prepared_rows.into_iter().map(|row| ((row.line, row.id, row.candidate.lanes()), row.candidate)).unzip();
         let outcomes = self.intake.accept(&broadcast_caller(broadcast), candidates).await?;
         let mut accepted_rows = AcceptedRows::default();
-        for ((line, id, lanes), outcome) in rows.into_iter().zip(outcomes) {
+        for (((line, id, lanes), rejection), outcome) in rows.into_iter().zip(rejections).zip(outcomes) {
             if matches!(outcome, AcceptOutcome::Created(_)) {
                 accepted_rows.created.push((id, lanes));
             }
-            accepted_rows.record_outcome(line, outcome);
+            accepted_rows.record_outcome(line, outcome, rejection);
         }
         Ok(accepted_rows)
     }
@@ -285,15 +292,20 @@ impl RowService {
             send_at: reserved_at,
         });
         let mut candidate = self.intake.prepare_derived(intent, context, &node).await;
-        if let Some(reason) = row.removal_reason() {
+        let rejection = if let Some(reason) = row.removal_reason() {
             candidate.refuse(FieldProblem::new("/to", reason));
+            Some(Rejection::PersonRemoved)
         } else if context.recipients.has_deleted(|| row.recipient_field("recipient")) {
             candidate.refuse(FieldProblem::new("/to/recipient", "was deleted after the broadcast was created"));
+            Some(Rejection::PersonRemoved)
         } else if broadcast.upload_count > 1 && broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now)
         {
             candidate.refuse(FieldProblem::new("/to", "may have got this broadcast before the class's dedup_window"));
-        }
-        PreparedRow { line: row.line, zone, send_at, id, candidate }
+            Some(Rejection::PossibleRepeat)
+        } else {
+            None
+        };
+        PreparedRow { line: row.line, zone, send_at, id, candidate, rejection }
     }
 }
 
@@ -318,7 +330,7 @@ pub(super) fn row_problem(line: u64, refusal: Refusal) -> RowProblem {
 }
 
 impl AcceptedRows {
-    fn record_outcome(&mut self, line: u64, outcome: AcceptOutcome) {
+    fn record_outcome(&mut self, line: u64, outcome: AcceptOutcome, rejection: Option<Rejection>) {
         let counts = &mut self.counts;
         counts.processed += 1;
         match outcome {
@@ -328,9 +340,13 @@ impl AcceptedRows {
                 counts.suppressed += u64::from(receipt.state == "suppressed");
             }
             AcceptOutcome::Replayed(_) | AcceptOutcome::Remembered(_) => counts.duplicates += 1,
-            AcceptOutcome::Mismatch { .. } => counts.conflicting += 1,
+            AcceptOutcome::Mismatch { .. } => {
+                counts.conflicting += 1;
+                self.rejections.push(rejection.unwrap_or(Rejection::InvalidRequest));
+            }
             AcceptOutcome::Refused(refusal) => {
                 counts.refused += 1;
+                self.rejections.push(rejection.unwrap_or_else(|| rejection_for(&refusal.errors)));
                 self.refused.push(row_problem(line, refusal));
             }
         }

@@ -47,7 +47,8 @@ request! {
         /// Selects recipients for whom this condition is true. It is written as in a workflow, and reads `recipient`.
         /// It is refused if recipients have one of its attributes only with other case or separators.
         r#if: Field<String> = text(MAX_CONDITION_CHARS).then(check_condition).example("recipient.attributes.orders >= 3"),
-        /// Selects this topic's subscribers, except those who have muted it. Cannot be combined with the other fields.
+        /// Selects this topic's subscribers. Those who have muted it are left out, unless the class is required. Cannot be
+        /// combined with the other fields.
         /// The broadcast takes the topic's brand.
         topic: Option<String> = identifier(parse_id).doc_pattern(ID_PATTERN),
     }
@@ -143,7 +144,8 @@ fn recipient_row(line: u64, recipient_id: String) -> AudienceRow {
     AudienceRow { line, id: recipient_id, to, template_data: "{}".into() }
 }
 
-/// Adds a row to `upload` for each subscriber who has not muted the topic, then completes the upload.
+/// Adds a row to `upload` for each subscriber, then completes the upload. An optional class leaves out those who have
+/// muted the topic.
 async fn copy_subscriber_pages(
     topics: &dyn TopicStore,
     owner: &Owner,
@@ -154,7 +156,7 @@ async fn copy_subscriber_pages(
     loop {
         let page = topics.list_subscribers(owner, topic, cursor.as_deref(), MAX_TOPIC_PAGE_SIZE).await?;
         for subscriber in page.items {
-            if !subscriber.is_muted {
+            if upload.is_required || !subscriber.is_muted {
                 row_number += 1;
                 upload.add_row(&recipient_row(row_number, subscriber.recipient)).await?;
             }

@@ -49,6 +49,8 @@ pub struct AudienceUpload<'d> {
     reserved_chunk_count: u32,
     reader: AudienceReader,
     pub(super) content: BroadcastContent,
+    /// Whether the broadcast's class is required.
+    pub(super) is_required: bool,
     /// Held while a workbook is received and read.
     workbook_permit: Option<WorkbookPermit>,
     workbook: Option<WorkbookStream>,
@@ -116,7 +118,8 @@ impl BroadcastService {
         let Some(request_json) = self.store.get_broadcast_content(owner, id).await? else { return Ok(None) };
         let content = BroadcastContent::from_stored(&request_json, "none")?;
         let row_id_deriver = RowIdDeriver::new(&self.platform.secret, id, &content.channels);
-        let opt_outs = OptOutFilter::new(&(self.platform.policy)(), &broadcast.class, &content.channels);
+        let policy = (self.platform.policy)();
+        let opt_outs = OptOutFilter::new(&policy, &broadcast.class, &content.channels);
         Ok(Some(AudienceUpload {
             service: self,
             owner: owner.clone(),
@@ -125,6 +128,7 @@ impl BroadcastService {
             reserved_chunk_count: upload.reserved_chunks,
             reader: AudienceReader::new(options, row_id_deriver).with_opt_outs(opt_outs),
             content,
+            is_required: policy.is_required(&broadcast.class),
             workbook_permit: None,
             workbook: None,
             chunk_buffer: String::new(),

@@ -30,6 +30,7 @@ use belfry_domain::step::{StepError, step};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, NotificationId, StepContext, UnixMs, hex};
 use belfry_request::caller::Caller;
+use belfry_request::warnings::Warnings;
 use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
@@ -418,6 +419,7 @@ impl DigestService {
             send_at: None,
             expires_at: None,
             metadata: None,
+            warnings: Warnings::default(),
         };
         let members: Vec<NotificationId> = items.iter().map(DigestItem::id).collect();
         let arrival = Arrival { key: String::new(), via: EntryPoint::Digest, traceparent: None };

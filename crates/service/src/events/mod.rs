@@ -6,6 +6,7 @@ pub mod dead_events;
 mod embedded_json;
 mod epoch;
 mod inbound;
+mod misses;
 mod outbound;
 mod pauses;
 pub mod publisher;
@@ -39,6 +40,8 @@ use belfry_request::json;
 
 pub use self::pauses::SourcePause;
 pub use self::route::{RoutedEvent, route_event};
+use crate::rejection::rejection_for;
+use crate::required_classes::RequiredClasses;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -129,6 +132,7 @@ pub struct EventService {
     pub(crate) intake: Arc<dyn Intake>,
     pub(crate) loader: Arc<ReferenceLoader>,
     pub(crate) workflows: WorkflowHandle,
+    pub(crate) required_classes: RequiredClasses,
 }
 
 impl EventService {
@@ -176,8 +180,13 @@ impl EventService {
             for ((index, routed_event), accept_outcome) in
                 batch.iter().zip(self.intake.accept(&caller, candidates).await?)
             {
-                outcomes[*index] = EventOutcome::from_accept_outcome(routed_event, accept_outcome, foreign_events)
-                    .max(outcomes[*index].clone());
+                let rejection = match &accept_outcome {
+                    AcceptOutcome::Refused(refusal) => Some(rejection_for(&refusal.errors)),
+                    _ => None,
+                };
+                let outcome = EventOutcome::from_accept_outcome(routed_event, accept_outcome, foreign_events);
+                self.report_if_missed(rules, routed_event, &outcome, rejection).await?;
+                outcomes[*index] = outcome.max(outcomes[*index].clone());
             }
         }
         Ok(outcomes)
@@ -200,7 +209,7 @@ impl EventService {
             routed_events.into_iter().partition(|routed_event| routed_event.trigger.is_some());
         for routed_event in &triggers {
             match self.submit_trigger(&caller, rules, routed_event, true).await? {
-                DerivedOutcome::Created { is_expired } => {
+                DerivedOutcome::Created { is_expired, .. } => {
                     preview.has_trigger = true;
                     preview.has_expired_trigger |= is_expired;
                 }

@@ -11,7 +11,9 @@ use belfry_domain::{Delivery, UnixMs};
 use belfry_request::instant::rfc3339;
 use serde_json::{Value, json};
 
-use crate::replies::PublishableReply;
+use crate::replies::{PublishableReply, Reply};
+
+const REPLY_EVENT_TYPE: &str = "belfry.reply.received";
 
 /// Builds the event for `change`. `delivery` is the current state, which may be newer than the change.
 pub(super) fn to_cloud_event(change: &JournalEntry, delivery: &Delivery, notification: &Notification) -> OutboundEvent {
@@ -54,21 +56,52 @@ pub(super) fn to_revocation_event(owner: &Owner, revocation: Revocation) -> Outb
     OutboundEvent { id, event_type, subject: brand, headers, body: event.to_string(), fallback_body: None }
 }
 
-pub(super) fn to_reply_event(
-    PublishableReply { reply, delivery, record, trigger }: &PublishableReply,
-) -> OutboundEvent {
-    let data = json!({
-        "delivery": delivery.to_string(), "channel": reply.channel.name(), "from": reply.from, "to": reply.to,
+pub(super) fn to_reply_event(publishable: &PublishableReply) -> OutboundEvent {
+    let PublishableReply { reply, delivery, record, trigger, is_late } = publishable;
+    let mut data = json!({
+        "channel": reply.channel.name(), "from": reply.from, "to": reply.to,
         "text": reply.text, "button": reply.button, "keyword": reply.keyword,
-        "trigger": trigger.as_ref().map(|trigger| trigger.id.to_string()),
     });
+    if *is_late {
+        return late_reply_event(reply, data, &record.notification);
+    }
+    data["delivery"] = json!(delivery.to_string());
+    data["trigger"] = json!(trigger.as_ref().map(|trigger| trigger.id.to_string()));
     notification_event(
-        (reply.public_id(), "belfry.reply.received".into()),
+        (reply.public_id(), REPLY_EVENT_TYPE.into()),
         reply.received_at,
         data,
         &record.notification,
         trigger.as_ref().map(|trigger| trigger.data.as_str()),
     )
+}
+
+/// Builds a reply's event without a subject. The fields about the answered message are present, but null.
+fn late_reply_event(reply: &Reply, mut data: Value, last_sent: &Notification) -> OutboundEvent {
+    for name in ["notification", "delivery", "trigger", "class", "template", "reference", "group", "scope", "metadata"]
+    {
+        data[name] = Value::Null;
+    }
+    data["recipient"] = json!(last_sent.recipient);
+    data["brand"] = json!(last_sent.brand);
+    let id = reply.public_id();
+    let event = json!({
+        "specversion": "1.0", "id": id, "type": REPLY_EVENT_TYPE, "datacontenttype": "application/json",
+        "source": event_source(last_sent), "time": rfc3339(reply.received_at), "data": data,
+    });
+    OutboundEvent {
+        id,
+        event_type: REPLY_EVENT_TYPE.into(),
+        // Keeps the person's replies in one Kafka partition.
+        subject: last_sent.id.to_string(),
+        headers: vec![("content-type".into(), STRUCTURED_CONTENT_TYPE.into())],
+        body: event.to_string(),
+        fallback_body: None,
+    }
+}
+
+fn event_source(notification: &Notification) -> String {
+    format!("/belfry/{}/{}", notification.tenant, environment_name(&notification.environment))
 }
 
 fn build_event(
@@ -96,8 +129,7 @@ fn notification_event(
     let subject = notification.id.to_string();
     let mut event = json!({
         "specversion": "1.0", "id": id, "type": event_type, "subject": subject, "datacontenttype": "application/json",
-        "source": format!("/belfry/{}/{}", notification.tenant, environment_name(&notification.environment)),
-        "time": rfc3339(at),
+        "source": event_source(notification), "time": rfc3339(at),
     });
     let mut headers = vec![("content-type".into(), STRUCTURED_CONTENT_TYPE.into())];
     if let Some(traceparent) = &notification.traceparent {
@@ -109,6 +141,7 @@ fn notification_event(
         ("class", Some(&notification.class)),
         ("template", notification.template.as_ref().map(|template| &template.name)),
         ("recipient", notification.recipient.as_ref()),
+        ("brand", notification.brand.as_ref()),
         ("reference", notification.reference.as_ref()),
         ("group", notification.group.as_ref()),
         ("scope", notification.scope.as_ref()),

@@ -8,6 +8,7 @@ use belfry_request::fields::summarize_problems;
 use futures::future::try_join_all;
 
 use super::{EventOutcome, EventService, Result, RoutedEvent};
+use crate::rejection::rejection_for;
 use crate::workflows::{DerivedCancellation, DerivedOutcome, DerivedTrigger, TriggerTarget};
 
 /// Number of triggers that are written together.
@@ -30,7 +31,13 @@ impl EventService {
             }
             let results = try_join_all(submissions).await?;
             for ((index, routed_event), outcome) in group.iter().zip(results) {
-                outcomes.push((*index, to_event_outcome(&routed_event.route_name, outcome)));
+                let rejection = match &outcome {
+                    DerivedOutcome::Refused(problems) => Some(rejection_for(problems)),
+                    _ => None,
+                };
+                let outcome = to_event_outcome(&routed_event.route_name, outcome);
+                self.report_if_missed(rules, routed_event, &outcome, rejection).await?;
+                outcomes.push((*index, outcome));
             }
         }
         Ok(outcomes)

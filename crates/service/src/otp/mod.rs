@@ -142,6 +142,8 @@ impl OtpService {
         submission.inputs = submission.inputs.without_code().ok_or_else(digest_class_error)?;
         submission.inputs.code = Some(self.platform.vault.seal_token(id.0, &code.digits));
         submission.expires_at = Some(code.expires_at);
+        let mut warnings = std::mem::take(&mut submission.warnings);
+        request.check_stored_addresses(&submission.slots, &mut warnings);
         let new_notification = plan(
             submission,
             id,
@@ -149,14 +151,9 @@ impl OtpService {
             request_fingerprint.clone(),
             PlanContext { policy: &policy, secret: &self.platform.secret, caller, now },
         );
-        let outcome = self
-            .intake
-            .accept(
-                caller,
-                vec![Candidate::from_derived_intent(id, arrival.via, request_fingerprint, Ok(new_notification))],
-            )
-            .await?
-            .pop();
+        let mut candidate = Candidate::from_derived_intent(id, arrival.via, request_fingerprint, Ok(new_notification));
+        candidate.warnings = warnings;
+        let outcome = self.intake.accept(caller, vec![candidate]).await?.pop();
         Ok(outcome.ok_or_else(|| StoreError::Corrupt("the accept returned no result".into()))?)
     }
 

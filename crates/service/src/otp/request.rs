@@ -1,16 +1,18 @@
 //! Parses a request for a login code and builds the notification request for it.
 
 use belfry_accept::channels::parse_channel;
+use belfry_accept::submission::AddressSlot;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::escalation::{Escalation, EscalationStep, SkipCondition};
 use belfry_request::closed_sets::{ALL_PUSH_CHANNELS, login_code_channels};
 use belfry_request::fields::{FieldProblem, Problems};
-use belfry_request::json::{Node, RawJson};
+use belfry_request::json::{Node, RawJson, Value};
 use belfry_request::object::{RequestObject as _, check_fields, members, request};
 use belfry_request::recipient::{DeviceRequest, MAX_DEVICES};
 use belfry_request::rules::{Reader, Rule};
 use belfry_request::schema::Kind;
+use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_request::{closed_sets, rules};
 use serde_json::Value as Json;
 
@@ -38,7 +40,7 @@ request! {
         pub purpose: Option<String> = scope_part().example("login"),
         pub to: Option<String> = custom(Kind::of::<CodeAddresses>(), read_addresses),
         /// Channels to try in order; each is used only if the earlier ones failed. Defaults to the channels of the class
-        /// `code`.
+        /// `code`, starting with those that have an address in `to`. To verify an address, name only its channel.
         pub channels: Vec<Vec<ChannelKind>> =
             sparse_list(login_code_channels().len() + 1, identifier(parse_stage))
                 .then(distinct_stages)
@@ -79,16 +81,18 @@ pub(super) struct CodeRequest {
     pub scope: CodeScope,
     /// Channel groups in fallback order.
     channels: Vec<Vec<ChannelKind>>,
+    /// The channels that have an address in `to`. The others use the stored recipient's.
+    addressed_channels: Vec<ChannelKind>,
     /// The notification's JSON text before and after the [`RESERVED_VARIABLES`] members.
     json_around_code: (String, String),
 }
 
 impl CodeRequest {
     pub fn parse(node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
-        NewCode::parse_with(node, Self::validate)
+        NewCode::parse_with(node, |request, problems| Self::validate(request, node, problems))
     }
 
-    fn validate(request: NewCode<'_>, problems: &mut Problems) -> Option<Self> {
+    fn validate(request: NewCode<'_>, node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
         let NewCode { recipient, purpose, to, channels, template, data, reference, brand } = request;
         // In template data, `null` is a value like any other.
         let data_members = || data.into_iter().flat_map(RawJson::members);
@@ -113,7 +117,8 @@ impl CodeRequest {
         let json_before_code = format!(
             r#"{{"class":"{CODE_CLASS}","template":{template}{forwarded_members},"metadata":{{"purpose":{purpose}}},"to":{{"recipient":{recipient}{to}}},"data":{{"#
         );
-        Some(Self { scope, channels, json_around_code: (json_before_code, data + "}}") })
+        let addressed_channels = node.member("to").map(addressed_channels).unwrap_or_default();
+        Some(Self { scope, channels, addressed_channels, json_around_code: (json_before_code, data + "}}") })
     }
 
     /// Returns the notification request as JSON, with zeros in place of the code.
@@ -122,26 +127,68 @@ impl CodeRequest {
         format!(r#"{before}"code":"{zeros}","valid_until":"{valid_until}"{after}"#)
     }
 
-    /// Builds the escalation that tries one channel after another: the request's channels if given, else the class's
-    /// channels. Returns `None` if the class's own escalation applies.
+    /// Builds the escalation that tries one channel after another: the request's channels in their order, else the
+    /// class's, starting with those that have an address in `to`.
     pub fn fallback_escalation(&self, policy: &Policy) -> Option<Escalation> {
-        let mut stages = self.channels.clone();
-        if stages.is_empty() && policy.admission_rules(CODE_CLASS).escalation.is_none() {
-            // A real code must not go to the outbox, where anyone with read access would see it.
-            stages = policy
-                .served_channels(&policy.classes.get(CODE_CLASS)?.channels)
-                .into_iter()
-                .map(|channel| vec![channel])
-                .collect();
+        if !self.channels.is_empty() {
+            return escalation_through(self.channels.iter().cloned(), policy);
         }
-        let mut stages = stages.into_iter();
-        let to_step = |channels| EscalationStep {
-            delay: policy.login_code_rules.fallback_after,
-            skip_if: SkipCondition::Accepted,
-            channels,
-        };
-        Some(Escalation { initial_channels: stages.next()?, later_steps: stages.map(to_step).collect() })
+        let escalation = policy.admission_rules(CODE_CLASS).escalation.clone().or_else(|| {
+            // A real code must not go to the outbox, where anyone with read access would see it.
+            let channels = policy.served_channels(&policy.classes.get(CODE_CLASS)?.channels);
+            escalation_through(channels.into_iter().map(|channel| vec![channel]), policy)
+        })?;
+        self.with_addressed_stages_first(escalation, policy)
     }
+
+    fn with_addressed_stages_first(&self, escalation: Escalation, policy: &Policy) -> Option<Escalation> {
+        let later_stages = escalation.later_steps.iter().map(|step| &step.channels);
+        let mut stages = Vec::from_iter([&escalation.initial_channels].into_iter().chain(later_stages).cloned());
+        let is_stored_only =
+            |stage: &Vec<ChannelKind>| !stage.iter().any(|channel| self.addressed_channels.contains(channel));
+        if stages.iter().is_sorted_by_key(is_stored_only) {
+            return Some(escalation);
+        }
+        // The class's conditions are dropped, because one such as `seen` may not be observable on the new first channel.
+        stages.sort_by_key(is_stored_only);
+        escalation_through(stages.into_iter(), policy)
+    }
+
+    /// Warns if the caller gave an address, but the code can also be read at a stored one.
+    pub fn check_stored_addresses(&self, slots: &[AddressSlot], warnings: &mut Warnings) {
+        if !self.addressed_channels.is_empty()
+            && let Some(stored) = slots.iter().find(|slot| !self.addressed_channels.contains(&slot.channel))
+        {
+            let message = format!(
+                "The code can go to the recipient's stored {} address, so a correct code verifies neither that nor \
+                 the address in `to`. To verify an address, name only its channel in `channels`.",
+                stored.channel
+            );
+            warnings.add(WarningCode::CodeMayUseStoredAddress, message);
+        }
+    }
+}
+
+/// Builds an escalation in which each stage is used only if no earlier one was accepted.
+fn escalation_through(mut stages: impl Iterator<Item = Vec<ChannelKind>>, policy: &Policy) -> Option<Escalation> {
+    let to_step = |channels| EscalationStep {
+        delay: policy.login_code_rules.fallback_after,
+        skip_if: SkipCondition::Accepted,
+        channels,
+    };
+    Some(Escalation { initial_channels: stages.next()?, later_steps: stages.map(to_step).collect() })
+}
+
+fn addressed_channels(to: &Node<'_>) -> Vec<ChannelKind> {
+    let has_address = |channel: &ChannelKind| {
+        members(to).any(|(name, value)| match name {
+            "email" => *channel == ChannelKind::Email,
+            "phone" => channel.uses_phone(),
+            "devices" => channel.is_push() && matches!(&value.value, Value::List(devices) if !devices.is_empty()),
+            _ => false,
+        })
+    };
+    ChannelKind::ALL.iter().copied().filter(has_address).collect()
 }
 
 /// Serializes each member with a leading comma, keeping the value as the caller wrote it.

@@ -8,7 +8,9 @@ use belfry_core::history_usage::HistoryUsage;
 use belfry_core::platform::Platform;
 use belfry_core::policy::OUTBOX_PROVIDER;
 use belfry_core::policy::phone_aliases::PhoneAliases;
-use belfry_core::policy::recent_sends::{MAX_SENDS_PER_OWNER, REPLY_WINDOW, RecentSend, RecentSends};
+use belfry_core::policy::recent_sends::{
+    LATE_REPLY_WINDOW, MAX_SENDS_PER_OWNER, REPLY_WINDOW, RecentSend, RecentSends,
+};
 use belfry_core::ports::callback::InboundMessage;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::search::SearchQuery;
@@ -19,7 +21,7 @@ use super::{Answered, ReplyService, Result};
 
 /// How far a provider's clock may be behind. Its times are also rounded down to seconds.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
-const NOBODY: &str = "no stored message went to this number from this sender in the 72 hours before";
+const NOBODY: &str = "no stored message went to this number from this sender in the 14 days before";
 const SEVERAL: &str = "several tenants or environments may have sent to this number from this sender";
 
 fn may_have_been_read(delivery: &Delivery) -> bool {
@@ -38,16 +40,28 @@ impl ReplyService {
         now: UnixMs,
     ) -> Result<std::result::Result<Answered, &'static str>> {
         HistoryUsage::ensure_visible(&*self.deliveries, &self.platform, "a reply could miss its message").await?;
+        match self.find_last_send(message, now.minus(REPLY_WINDOW)).await? {
+            Err(NOBODY) => self.find_last_send(message, now.minus(LATE_REPLY_WINDOW)).await,
+            found => Ok(found),
+        }
+    }
+
+    /// Returns the last message after `since`, unless several owners have sent to the person in that time.
+    async fn find_last_send(
+        &self,
+        message: &InboundMessage,
+        since: UnixMs,
+    ) -> Result<std::result::Result<Answered, &'static str>> {
         let Some(channel) = message.senders.first().map(|sender| ChannelKind::of_sender(sender)) else {
             return Ok(Err(NOBODY));
         };
         let (mut candidates, mut unrecorded_owners) = (Vec::new(), Vec::new());
         for address_hash in self.address_hashes(message, channel).await? {
-            let recent = RecentSends::load(&self.platform.vault, &address_hash, now).await?;
+            let recent = RecentSends::load(&self.platform.vault, &address_hash, since).await?;
             if recent.dropped_at.is_some() {
                 return Ok(Err(SEVERAL));
             }
-            unrecorded_owners.extend(self.unrecorded_owners(&address_hash, &recent, channel, now).await?);
+            unrecorded_owners.extend(self.unrecorded_owners(&address_hash, &recent, channel, since).await?);
             let sends = recent.sends.into_iter().filter(|send| message.senders.contains(&send.sender));
             candidates.extend(sends.map(|send| Answered { address_hash: address_hash.clone(), send }));
         }
@@ -104,14 +118,14 @@ impl ReplyService {
         address_hash: &str,
         recent: &RecentSends,
         channel: ChannelKind,
-        now: UnixMs,
+        since: UnixMs,
     ) -> Result<Vec<Owner>> {
         let is_recent_send = |delivery: &Delivery| {
             delivery.address_hash == address_hash
                 && delivery.channel == channel
                 && delivery.lane.provider != OUTBOX_PROVIDER
                 && delivery.may_have_arrived()
-                && delivery.ended_at.is_none_or(|ended_at| now < ended_at.plus(REPLY_WINDOW))
+                && delivery.ended_at.is_none_or(|ended_at| ended_at > since)
         };
         let mut owners = Vec::new();
         for (owner, _) in self.deliveries.latest_sms_to(address_hash).await? {

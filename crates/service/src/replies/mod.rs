@@ -267,4 +267,6 @@ pub(crate) struct PublishableReply {
     pub delivery: DeliveryId,
     pub record: NotificationRecord,
     pub trigger: Option<RunTrigger>,
+    /// Whether the message is too old to count as answered. It then identifies only the tenant, the person and the brand.
+    pub is_late: bool,
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
+use belfry_core::policy::recent_sends::REPLY_WINDOW;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::journal::JOURNAL_LEASE;
@@ -109,7 +110,8 @@ impl ReplyService {
             let delivery = entry.answered.send.delivery;
             if let Some(record) = record {
                 let trigger = self.load_trigger(&record).await?;
-                publishable = Some(PublishableReply { reply, delivery, record, trigger });
+                let is_late = entry.received_at >= entry.answered.send.at.plus(REPLY_WINDOW);
+                publishable = Some(PublishableReply { reply, delivery, record, trigger, is_late });
             }
         }
         batch.entries.push((entry, publishable));

@@ -1,6 +1,7 @@
 //! Schedule management: validates a schedule and its notification, stores it, and reports its next runs. A slot is one
 //! time at which a schedule is due.
 
+mod misses;
 pub mod request;
 pub mod trigger;
 pub mod worker;
@@ -23,10 +24,12 @@ use belfry_request::caller::Caller;
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::Node;
 use belfry_request::object::RequestObject as _;
+use belfry_request::warnings::{WarningCode, Warnings};
 
 use self::request::NewSchedule;
 use self::trigger::ScheduledTrigger;
 use crate::deliveries::MAX_CAS_ATTEMPTS;
+use crate::required_classes::RequiredClasses;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 /// Members that set a notification's timing or id. They are not allowed in a schedule, whose slot determines both.
@@ -40,10 +43,12 @@ pub const UPCOMING_RUN_COUNT: usize = 5;
 pub struct ScheduleSpec {
     recurrence: Recurrence,
     time_zone: String,
-    missed_policy: MissedSlotPolicy,
+    missed_policy: Option<MissedSlotPolicy>,
     /// If absent, an existing schedule keeps its state and a new one is enabled.
     enabled: Option<bool>,
     notification_json: String,
+    /// What validating the notification or trigger has found.
+    warnings: Warnings,
 }
 
 /// Result of storing a schedule.
@@ -58,6 +63,7 @@ pub struct ScheduleService {
     pub(crate) platform: Arc<Platform>,
     pub(crate) intake: Arc<dyn Intake>,
     pub(crate) workflows: WorkflowHandle,
+    pub(crate) required_classes: RequiredClasses,
     pub(crate) store: Arc<dyn ScheduleStore>,
 }
 
@@ -74,8 +80,9 @@ impl ScheduleService {
     ) -> Result<ScheduleSpec, Vec<FieldProblem>> {
         let mut notification_problems = Problems::default();
         let notification = NewSchedule::read_fields(node, &mut Problems::default()).notification.map(Node::from);
+        let mut warnings = Warnings::default();
         if let Some(notification) = &notification {
-            self.validate_notification((context, name), notification, &mut notification_problems).await;
+            self.validate_notification((context, name), notification, &mut notification_problems, &mut warnings).await;
         }
         NewSchedule::parse_with(node, |mut request, problems| {
             let recurrence = request.take_recurrence(self.platform.clock.now(), problems);
@@ -93,9 +100,10 @@ impl ScheduleService {
             Some(ScheduleSpec {
                 recurrence: recurrence?,
                 time_zone: request.time_zone?,
-                missed_policy: request.missed.unwrap_or(MissedSlotPolicy::Skip),
+                missed_policy: request.missed,
                 enabled: request.enabled,
                 notification_json,
+                warnings,
             })
         })
     }
@@ -108,12 +116,14 @@ impl ScheduleService {
         &self,
         caller: &Caller,
         name: &str,
-        spec: &ScheduleSpec,
+        spec: &mut ScheduleSpec,
     ) -> Result<Vec<FieldProblem>, StoreError> {
         let Some(trigger) = ScheduledTrigger::from_stored(&spec.notification_json) else { return Ok(Vec::new()) };
-        let (_, DerivedOutcome::Refused(mut problems)) =
-            trigger.submit(&self.workflows, caller, name, None, None).await?
-        else {
+        let (_, outcome) = trigger.submit(&self.workflows, caller, name, None, None).await?;
+        if let DerivedOutcome::Created { warnings, .. } = &outcome {
+            spec.warnings.merge(warnings.clone());
+        }
+        let DerivedOutcome::Refused(mut problems) = outcome else {
             if let Err(blocker) = self.platform.format.raise(trigger.required_format()).await? {
                 let detail =
                     format!("has ids or inline people that an older version would skip: {}", blocker.message());
@@ -127,11 +137,30 @@ impl ScheduleService {
         Ok(problems)
     }
 
+    /// Returns the warnings for the response that saves a schedule.
+    ///
+    /// # Errors
+    /// As [`Self::put`].
+    pub async fn warnings(&self, owner: &Owner, spec: &ScheduleSpec) -> Result<Warnings, StoreError> {
+        let mut warnings = spec.warnings.clone();
+        if spec.missed_policy.is_none()
+            && let Some(class) = misses::required_class(&self.required_classes, owner, &spec.notification_json).await?
+        {
+            let message = format!(
+                "The class {class} is required, but a run is skipped if Belfry is down when it is due. Set \
+                 missed.policy (--missed) to catch up on such runs, or to skip them on purpose."
+            );
+            warnings.add(WarningCode::MissedRunsSkipped, message);
+        }
+        Ok(warnings)
+    }
+
     async fn validate_notification(
         &self,
         (context, name): (RequestContext<'_>, &str),
         node: &Node<'_>,
         problems: &mut Problems,
+        warnings: &mut Warnings,
     ) {
         if node.raw.len() > MAX_NOTIFICATION_BYTES {
             let detail = format!("must be at most {MAX_NOTIFICATION_BYTES} bytes, got {}", node.raw.len());
@@ -153,6 +182,7 @@ impl ScheduleService {
                 problems.permanent.push(FieldProblem { pointer, ..problem.clone() });
             }
         }
+        warnings.merge(candidate.warnings);
     }
 
     /// Creates or replaces a schedule; an identical request changes nothing. A run that is due but not yet sent stays
@@ -201,7 +231,7 @@ impl ScheduleService {
         previous: Option<&Schedule>,
     ) -> Schedule {
         let now = self.platform.clock.now();
-        let ScheduleSpec { recurrence, time_zone, missed_policy, enabled, notification_json: notification } = spec;
+        let ScheduleSpec { recurrence, time_zone, missed_policy, enabled, notification_json: notification, .. } = spec;
         let cron = recurrence.cron.to_string();
         let paused = match (enabled, previous.and_then(|previous| previous.paused.clone())) {
             (Some(true), _) => None,
@@ -223,7 +253,7 @@ impl ScheduleService {
             name: name.to_owned(),
             cron,
             time_zone: time_zone.clone(),
-            missed_slot_policy: *missed_policy,
+            missed_slot_policy: missed_policy.unwrap_or(MissedSlotPolicy::Skip),
             until: recurrence.until,
             notification: notification.clone(),
             next_slot: next_run_at.filter(|_| paused.is_none()),

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_accept::channels::is_missing_address;
 use belfry_accept::loader::ReferenceLoader;
 use belfry_accept::references::References;
 use belfry_accept::response::AcceptOutcome;
@@ -25,15 +24,19 @@ use belfry_core::restored_work::restored_work_hold;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
+use belfry_domain::ending::Rejection;
 use belfry_domain::schedule::{DueRuns, MissedSlotPolicy};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json;
 use futures::future::join_all;
 
+use super::misses::slot_misses;
 use super::trigger::ScheduledTrigger;
 use crate::background::TENANT_ROUND_BUDGET;
 use crate::deliveries::DeliveryService;
+use crate::rejection::rejection_for;
+use crate::required_classes::RequiredClasses;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 /// The time between polls that the probe cannot rule out, unless a schedule is known to be due sooner.
@@ -53,6 +56,7 @@ pub struct SchedulerDeps {
     pub(crate) intake: Arc<dyn Intake>,
     pub(crate) loader: Arc<ReferenceLoader>,
     pub(crate) workflows: WorkflowHandle,
+    pub(crate) required_classes: RequiredClasses,
     pub schedules: Arc<dyn ScheduleStore>,
     pub(crate) delivery_service: DeliveryService,
     pub holds: Arc<dyn HoldStore>,
@@ -186,6 +190,8 @@ async fn run_schedule(
     if due_runs.next_slot == Some(next_run_at) && slot_results.is_empty() {
         return Ok(());
     }
+    let rejections = slot_results.iter().filter_map(|result| result.rejection).collect();
+    let misses = slot_misses(&deps.required_classes, &schedule, due_runs.missed_count, rejections).await?;
     let updated_schedule = advanced_schedule(&schedule, &due_runs, slot_results.last().map(|result| &result.run));
     let write_result = deps
         .schedules
@@ -193,15 +199,17 @@ async fn run_schedule(
         .await?;
     if write_result == WriteScheduleResult::Done {
         emit_events(deps, &schedule, &due_runs, &slot_results);
+        deps.platform.telemetry.report_misses(misses);
         return Ok(());
     }
     cancel_if_stopped(deps, &schedule, &slot_results).await
 }
 
-/// Keeps the schedule at its latest slot if that was rejected, so that a correction still sends it. The rejection is
-/// reported once, and the slot does not also count as missed.
+/// Keeps the schedule at its latest slot if that was rejected, so that a correction still sends it, unless there is
+/// nobody to send it to. The rejection is reported once, and the slot does not also count as missed.
 fn plan_retry_of_rejection(schedule: &Schedule, due_runs: &mut DueRuns, slot_results: &mut Vec<SlotResult>) {
-    if let Some(SlotResult { run, is_correctable: true, .. }) = slot_results.last()
+    if let Some(SlotResult { run, rejection: Some(rejection), .. }) = slot_results.last()
+        && *rejection != Rejection::NoAddress
         && run.at.since(run.slot) < RETRY_PERIOD
     {
         due_runs.next_slot = Some(run.slot);
@@ -241,8 +249,7 @@ struct SlotResult {
     run: ScheduleRun,
     /// Whether this call created the notification, rather than finding a duplicate.
     is_new: bool,
-    /// Whether it was rejected for another reason than that there is nobody to send it to.
-    is_correctable: bool,
+    rejection: Option<Rejection>,
 }
 
 /// Submits each slot under its own id. A rejected slot does not block the others. Returns `None` if a slot is to
@@ -288,7 +295,11 @@ async fn send_slots(
     }
     let slot_results = slots.iter().zip(outcomes).map(|(slot, outcome)| SlotResult {
         is_new: matches!(outcome, AcceptOutcome::Created(_)),
-is_correctable: matches!(&outcome, AcceptOutcome::Refused(refusal) if !refusal.errors.iter().all(is_missing_address)),
+        rejection: if let AcceptOutcome::Refused(refusal) = &outcome {
+            Some(rejection_for(&refusal.errors))
+        } else {
+            None
+        },
         run: ScheduleRun { slot: *slot, at: now, outcome: run_outcome(schedule, *slot, outcome) },
     });
     Ok(Some(slot_results.collect()))
@@ -315,7 +326,7 @@ async fn trigger_slots(
     let (now, mut results) = (deps.platform.clock.now(), Vec::new());
     for (slot, (id, outcome)) in slots.iter().zip(outcomes) {
         let is_new = matches!(outcome, DerivedOutcome::Created { .. });
-        let is_correctable = matches!(outcome, DerivedOutcome::Refused(_));
+        let rejection = matches!(outcome, DerivedOutcome::Refused(_)).then_some(Rejection::InvalidRequest);
         let outcome = match outcome {
             // A mismatch means that the slot was triggered before the schedule was edited.
             DerivedOutcome::Created { .. } | DerivedOutcome::Duplicate | DerivedOutcome::Mismatch => {
@@ -329,7 +340,7 @@ async fn trigger_slots(
                 ScheduleRunOutcome::Refused { errors }
             }
         };
-        results.push(SlotResult { is_new, is_correctable, run: ScheduleRun { slot: *slot, at: now, outcome } });
+        results.push(SlotResult { is_new, rejection, run: ScheduleRun { slot: *slot, at: now, outcome } });
     }
     Ok(Some(results))
 }

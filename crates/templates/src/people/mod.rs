@@ -21,6 +21,7 @@ const MAX_ACTOR_BYTES: usize = 64 * 1024;
 /// The attribute of a stand-in that answers for every other. No profile can have it.
 const ANY_ATTRIBUTE: &str = "";
 const SAMPLE_ATTRIBUTE: &str = "1";
+const SAMPLE_RECIPIENT_ID: &str = "sample";
 const SAMPLE_AVATAR_URL: &str = "https://example.com/avatar.png";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -153,7 +154,12 @@ impl People {
 /// Stands in for recipients who are not known yet. Every attribute is `1`, which serves as text and as a number.
 #[must_use]
 pub fn sample_recipient() -> Person {
-    stand_in("sample", "Ann Lee")
+    stand_in(SAMPLE_RECIPIENT_ID, "Ann Lee")
+}
+
+/// Recognises the [`sample_recipient`], also once its unused attributes are dropped.
+fn is_stand_in(recipient: &Person) -> bool {
+    recipient.id == SAMPLE_RECIPIENT_ID && recipient.avatar_url.as_deref() == Some(SAMPLE_AVATAR_URL)
 }
 
 fn stand_in(id: &str, name: &str) -> Person {

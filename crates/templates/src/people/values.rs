@@ -9,7 +9,7 @@ use belfry_core::person::Person;
 use minijinja::value::{Enumerator, Object, Value};
 
 use super::stand_ins::{MissingActor, TEXT_VARIABLE};
-use super::{ANY_ATTRIBUTE, People, PeopleUsed, SAMPLE_ATTRIBUTE, names};
+use super::{ANY_ATTRIBUTE, People, PeopleUsed, SAMPLE_ATTRIBUTE, is_stand_in, names};
 use crate::inputs::RenderInputs;
 
 const ERASED_ID: &str = "erased";
@@ -19,6 +19,9 @@ const ERASED_ID: &str = "erased";
 struct Lookup {
     members: BTreeMap<String, Value>,
     fallback: Option<Value>,
+    /// The recipient's `locale`. It is not among `members`, so that `belfry.recipient|tojson` in a message from version
+    /// 0.5 still renders the same.
+    locale: Option<Value>,
     /// See [`MissingActor::was_read`].
     was_read: Option<Arc<AtomicBool>>,
 }
@@ -27,6 +30,9 @@ impl Object for Lookup {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         if let (Some(was_read), Some("avatar_url" | "attributes")) = (&self.was_read, key.as_str()) {
             was_read.store(true, Ordering::Relaxed);
+        }
+        if let (Some(locale), Some("locale")) = (&self.locale, key.as_str()) {
+            return Some(locale.clone());
         }
         key.as_str().and_then(|key| self.members.get(key)).or(self.fallback.as_ref()).cloned()
     }
@@ -52,7 +58,7 @@ fn members(person: &Person) -> BTreeMap<String, Value> {
         ("id", text(Some(&person.id))),
         ("name", text(person.name.as_deref())),
         ("avatar_url", person.avatar_url.as_deref().map_or_else(|| Value::from(()), Value::from)),
-        ("attributes", Value::from_object(Lookup { members: attributes, fallback, was_read: None })),
+        ("attributes", Value::from_object(Lookup { members: attributes, fallback, ..Lookup::default() })),
     ];
     members.map(|(name, value)| (name.to_owned(), value)).into()
 }
@@ -71,6 +77,7 @@ fn missing_actor_value(id: &str, locale: &str, missing: &MissingActor) -> Value 
     Value::from_object(Lookup {
         members: members(&person),
         fallback: None,
+        locale: None,
         was_read: Some(Arc::clone(&missing.was_read)),
     })
 }
@@ -90,7 +97,10 @@ pub fn variables(
     let mut variables = Vec::from_iter(stand_in_text.map(|text| (TEXT_VARIABLE, Value::from(text))));
     if used.recipient {
         let only_id = Person { id: inputs.to.recipient.clone().unwrap_or_default(), ..Person::default() };
-        variables.push(("recipient", to_value(people.recipient.as_ref().unwrap_or(&only_id))));
+        let person = people.recipient.as_ref().unwrap_or(&only_id);
+        let own_locale = text(inputs.locale.as_deref().or_else(|| is_stand_in(person).then_some(locale)));
+        let recipient = Lookup { members: members(person), locale: Some(own_locale), ..Lookup::default() };
+        variables.push(("recipient", Value::from_object(recipient)));
     }
     if !used.actor {
         return variables;
@@ -121,7 +131,7 @@ pub fn variables(
             ("actors", Value::from(values)),
             ("actor_count", Value::from(count)),
             ("actor_names", text(names::summarize(&known_names, count, locale).as_deref())),
-            ("actors_by_id", Value::from_object(Lookup { members, fallback: Some(unknown), was_read: None })),
+            ("actors_by_id", Value::from_object(Lookup { members, fallback: Some(unknown), ..Lookup::default() })),
         ]);
     }
     variables

@@ -50,3 +50,25 @@ fn stand_ins_hide_no_error_in_the_data() {
     let error = render_for(erased(), "{{ belfry.actor.name }}{{ empty|link }}").unwrap_err();
     assert!(error.to_string().contains("must be a link"), "{error}");
 }
+
+#[test]
+fn the_recipient_has_their_own_locale_although_the_template_lacks_it() {
+    let text =
+        "{{ belfry.locale }} {{ belfry.recipient.locale|default('unset') }} {{ 'locale' in belfry.recipient|tojson }}";
+    let catalog = single_template(&[
+        ("subject.txt", "s"),
+        ("text.txt", "t"),
+        ("sms.txt", text),
+        ("push.json", r#"{"title": "t"}"#),
+    ]);
+    for (locale, people, expected) in [
+        (Some("es-MX"), None, "en es-mx false"),
+        (None, None, "en unset false"),
+        (Some("vi"), Some(samples()), "en vi false"),
+        (None, Some(samples()), "en en false"),
+    ] {
+        let mut inputs = template_inputs(&catalog, "t", locale, "{}");
+        inputs.people = people.map(Box::new);
+        assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Sms).unwrap()).to_lowercase(), expected);
+    }
+}

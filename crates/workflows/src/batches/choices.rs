@@ -35,7 +35,8 @@ impl Batches {
         let Some(batch) = batch.filter(|batch| batch.drop_muted) else { return Ok(BTreeSet::new()) };
         let names = items.iter().flat_map(|item| &item.trigger.content.topics).map(String::as_str).collect();
         let topics = find_topics(&*self.topics, &first.trigger.state.owner(), first.recipient(), names).await?;
-        let followed = topics.into_iter().filter(|topic| topic.is_subscribed && !topic.is_muted);
+        let ignores_mutes = self.run_records.trigger_records.ignores_mutes(&first.trigger.workflow);
+        let followed = topics.into_iter().filter(|topic| topic.is_subscribed && (ignores_mutes || !topic.is_muted));
         let followed: BTreeSet<String> = followed.map(|topic| topic.topic).collect();
         let is_muted = |item: &&ActiveRun| {
             let content = &item.trigger.content;

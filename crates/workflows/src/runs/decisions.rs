@@ -119,11 +119,21 @@ impl Conditions {
         state: &RunState,
         now: UnixMs,
     ) -> Result<(RunState, NextAction<'w>)> {
+        self.with_facts(run, |facts| {
+            let mut state = state.clone();
+            let action = next_action(workflow, &mut state, facts, now);
+            (state, action)
+        })
+        .await
+    }
+
+    /// Like [`Self::evaluate_for_run`], with everything that is loaded of the run.
+    pub(super) async fn with_facts<T>(&self, run: &ActiveRun, decide: impl Fn(&RunFacts<'_>) -> T) -> Result<T> {
         let downtime_ended_at = self.downtime.ended_at();
         self.evaluate_for_run(run, |evaluator| {
             let no_data = StepData::default();
             let batch_identity = run.trigger.content.batch_identity();
-            let facts = RunFacts {
+            decide(&RunFacts {
                 tenant: &run.trigger.state.tenant,
                 environment: &run.trigger.state.environment,
                 run_id: run.id(),
@@ -138,10 +148,7 @@ impl Conditions {
                 triggered_at: run.trigger.state.created_at,
                 downtime_ended_at,
                 evaluator,
-            };
-            let mut state = state.clone();
-            let action = next_action(workflow, &mut state, &facts, now);
-            (state, action)
+            })
         })
         .await
     }

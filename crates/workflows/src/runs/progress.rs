@@ -6,14 +6,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
+use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::StateName;
 use belfry_domain::workflow::{SendFact, SendProgress};
-use belfry_domain::{Delivery, NotificationId, State, UnixMs};
+use belfry_domain::{Delivery, NotificationId, Priority, State, UnixMs};
 use belfry_service::inbox::InboxService;
 
 use super::record::ActiveRun;
@@ -48,16 +50,21 @@ impl ActiveRun {
         self.progress_check_at = Some(self.progress_check_at.map_or(at, |earlier| earlier.min(at)));
     }
 
-    /// Returns when one of the deliveries was sent or all had ended. While they are held, returns an estimate that is
+    /// Returns `left_at`, or else when all the deliveries had ended. While they are held, returns an estimate that is
     /// not in the past, and schedules a check in case they leave sooner.
-    fn departure_time(&mut self, deliveries: &[&Delivery], timeout: Duration, now: UnixMs) -> Option<WaitStart> {
+    fn departure_time(
+        &mut self,
+        deliveries: &[&Delivery],
+        left_at: Option<UnixMs>,
+        timeout: Duration,
+        now: UnixMs,
+    ) -> Option<WaitStart> {
         let exactly = |at| WaitStart { at, is_estimate: false };
-        let sent_at = |delivery: &&Delivery| SendProgress::from_deliveries(std::slice::from_ref(*delivery)).sent_at;
-        if let Some(first_sent_at) = deliveries.iter().filter_map(sent_at).min() {
+        if let Some(left_at) = left_at {
             // A message that leaves at once is not worth a second write of its run.
             let began_at = self.state().records.last()?.at;
-            let is_prompt = first_sent_at.since(began_at) < (timeout / 100).min(Duration::from_secs(1));
-            return Some(exactly(if is_prompt { began_at } else { first_sent_at }));
+            let is_prompt = left_at.since(began_at) < (timeout / 100).min(Duration::from_secs(1));
+            return Some(exactly(if is_prompt { began_at } else { left_at }));
         }
         let estimate = |delivery: &&Delivery| match &delivery.state {
             State::Sending { .. } => Some(now),
@@ -86,6 +93,7 @@ pub(crate) struct ProgressReader {
     pub deliveries: Arc<dyn DeliveryStore>,
     pub clock: Arc<dyn Clock>,
     pub policy: PolicySource,
+    pub circuits: OpenCircuitsFn,
 }
 
 impl ProgressReader {
@@ -112,7 +120,8 @@ impl ProgressReader {
                     }
                     if let Some(wait) = run.state().open_wait(&workflow) {
                         let awaited = wait.awaited_deliveries(&step.name, &record.deliveries);
-                        wait_start = wait_start.max(run.departure_time(&awaited, wait.timeout, now));
+                        let left_at = awaited.iter().filter_map(|delivery| self.left_at(delivery, now)).min();
+                        wait_start = wait_start.max(run.departure_time(&awaited, left_at, wait.timeout, now));
                     }
                     progress
                 }
@@ -121,6 +130,22 @@ impl ProgressReader {
             run.record.value.state.record_progress(index, progress);
         }
         Ok(wait_start)
+    }
+
+    /// Returns when the delivery was sent. At high priority the first try counts too, so that a provider's outage does
+    /// not postpone the fallback.
+    fn left_at(&self, delivery: &Delivery, now: UnixMs) -> Option<UnixMs> {
+        let sent_at = SendProgress::from_deliveries(std::slice::from_ref(delivery)).sent_at;
+        if delivery.lane.priority != Priority::High {
+            return sent_at;
+        }
+        let circuit = (self.circuits)().into_iter().find(|circuit| {
+            // These block only some deliveries, each of which records that.
+            let is_partial = circuit.service.is_some()
+                || matches!(circuit.reason, CircuitOpenReason::SenderRefused | CircuitOpenReason::RepeatedRefusals);
+            circuit.provider == delivery.lane.provider && !is_partial
+        });
+        delivery.first_tried_at(circuit.map(|circuit| circuit.since), now).or(sent_at)
     }
 
     /// Schedules a progress check shortly before a notification's record can expire. `ended_at` is the time at which

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use belfry_core::observe::WorkflowEvent;
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::Profile;
@@ -192,6 +193,8 @@ pub(crate) struct ActiveRun {
     /// When to copy the progress of the run's notifications, because a record is about to expire or an awaited
     /// outcome may be known.
     pub progress_check_at: Option<UnixMs>,
+    /// Set if the run is to be stored, and to try its `send` step again at this time.
+    pub retry_at: Option<UnixMs>,
     pub step_data: Option<Arc<StepData>>,
     /// The [`Self::sources`] for which an `exit_on` event has arrived. Empty until [`load_exits`].
     pub exits: BTreeMap<TriggerId, RunEnd>,
@@ -211,6 +214,7 @@ impl ActiveRun {
             profile: None,
             frequencies: BTreeMap::new(),
             progress_check_at: None,
+            retry_at: None,
             step_data: None,
             exits: BTreeMap::new(),
             read_at: UnixMs(0),
@@ -293,7 +297,7 @@ impl ActiveRun {
     fn due(&self, runnable_due_at: UnixMs) -> Option<Due> {
         let run = &self.record.value;
         let at = match run.state.status {
-            RunStatus::Ready | RunStatus::Decided => runnable_due_at,
+            RunStatus::Ready | RunStatus::Decided => self.retry_at.unwrap_or(runnable_due_at),
             RunStatus::Sleeping { until } => {
                 let second_check_at = run
                     .woken_at
@@ -316,6 +320,7 @@ pub(crate) struct RunRecords {
     pub records: Arc<Records>,
     pub clock: Arc<dyn Clock>,
     pub deliveries: DeliveryService,
+    pub policy: PolicySource,
     pub has_separate_store: bool,
 }
 
@@ -330,6 +335,7 @@ impl RunRecords {
             change.events.push(WorkflowEvent::RunEnded { trigger: run.trigger.id, run: run.id(), outcome: end.name() });
             self.run_events.put_run_events(change, run, end);
         }
+        change.misses.extend(run.unsaved_misses(&(self.policy)()));
         run.record.value.updated_at = self.clock.now();
         run.record.value.is_recoverable = self.has_separate_store;
         let (due, trigger, recipient_list) = (run.due(runnable_due_at), &run.trigger, run.recipient_list);

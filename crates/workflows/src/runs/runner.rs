@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
-use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::{CommitResult, Due};
 use belfry_core::records::{Change, Index, Records, Result};
@@ -26,6 +25,7 @@ use super::decisions::Conditions;
 use super::progress::ProgressReader;
 use super::record::{ActiveRun, RunRecords};
 use super::sends::{PendingSend, Sends};
+use super::throttles::Throttles;
 use crate::WORK_LEASE;
 use crate::batches::Batches;
 use crate::fetches::Fetches;
@@ -69,7 +69,7 @@ pub(crate) struct StepRunner {
     pub batches: Arc<Batches>,
     pub sandbox: Sandbox,
     pub records: Arc<Records>,
-    pub caps: Arc<dyn CapStore>,
+    pub throttles: Arc<Throttles>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -287,7 +287,7 @@ impl StepRunner {
             // The cause has been reported. The run is resumed when its lease expires.
             let Ok(action) = decision else { continue };
             match action {
-                NextAction::Send(send) => {
+                NextAction::Send(send) if run.retry_at.is_none() => {
                     let redriven_at = redrive_times.get(&run.id()).copied();
                     sends.push(self.plan_send(run, send, redriven_at, now));
                 }
@@ -298,7 +298,11 @@ impl StepRunner {
                     changes.push(self.batches.plan_hand_on(&mut run));
                     saved_runs.push((run, false));
                 }
-                NextAction::Save | NextAction::Sleep { .. } | NextAction::AwaitBatch(_) | NextAction::End(_) => {
+                NextAction::Send(_)
+                | NextAction::Save
+                | NextAction::Sleep { .. }
+                | NextAction::AwaitBatch(_)
+                | NextAction::End(_) => {
                     let mut change = Change::default();
                     self.run_records.put_run(&mut change, &mut run, now.plus(WORK_LEASE));
                     changes.push(change);
@@ -308,7 +312,7 @@ impl StepRunner {
         }
         // These futures take up to 20 kB each, so they are boxed, and created only if they have work.
         let sending = (!sends.is_empty()).then(move || self.send_unless_cancelled(sends, lanes).boxed());
-        let throttling = (!throttles.is_empty()).then(move || self.reserve_throttles(throttles).boxed());
+        let throttling = (!throttles.is_empty()).then(move || self.throttles.reserve_throttles(throttles).boxed());
         let joining = (!joins.is_empty()).then(move || self.batches.join_batches(joins).boxed());
         let fetching = (!fetches.is_empty()).then(move || self.fetches.start_fetches(fetches).boxed());
         let (results, runs_after_send, runs_after_throttle, runs_to_rejoin, fetch_result) = futures::future::join5(

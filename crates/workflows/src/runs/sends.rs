@@ -42,6 +42,10 @@ use crate::triggers::record::{Program, Trigger, TriggerContent};
 pub(super) const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
 /// A step that needs configuration which this node lacks is retried for this long, then fails.
 pub(super) const ROLLOUT_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
+/// How long after its trigger a required step waits for the recipient's profile, which the trigger may have overtaken.
+const PROFILE_WAIT: Duration = Duration::from_secs(60);
+const MIN_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(1);
+const MAX_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(5);
 const SENDS_BETWEEN_YIELDS: usize = 4;
 
 pub(super) struct PendingSend {
@@ -267,7 +271,7 @@ impl Sends {
                 }
             }
         }
-        runs.extend(self.handle_refusals(refusals).await?);
+        runs.extend(self.handle_refusals(refusals, &preparer.recipients).await?);
         Ok((runs, lanes))
     }
 
@@ -317,14 +321,18 @@ impl Sends {
         Ok(self.record_result(send.run, result))
     }
 
-    /// Returns the runs whose refusal is final.
-    async fn handle_refusals(&self, refusals: Vec<(PendingSend, Vec<FieldProblem>)>) -> Result<Vec<ActiveRun>> {
+    /// Returns the runs whose refusal is final, and those that wait for a profile.
+    async fn handle_refusals(
+        &self,
+        refusals: Vec<(PendingSend, Vec<FieldProblem>)>,
+        recipients: &StoredRecipients,
+    ) -> Result<Vec<ActiveRun>> {
         let all_problems: Vec<FieldProblem> = refusals.iter().flat_map(|(_, problems)| problems.clone()).collect();
         let is_rolling_out = should_await_rollout(&self.format, &all_problems).await;
         let is_restored = !refusals.is_empty() && self.holds.active_hold().await?.is_some();
         let handlers: Vec<_> = refusals
             .into_iter()
-            .map(|(send, problems)| self.handle_refusal(send, problems, is_rolling_out, is_restored))
+            .map(|(send, problems)| self.handle_refusal(send, problems, recipients, is_rolling_out, is_restored))
             .collect();
         join_all(handlers).await.into_iter().filter_map(Result::transpose).collect()
     }
@@ -332,8 +340,9 @@ impl Sends {
     /// Records why a step has no notification. Returns `None` if the step is to be retried.
     async fn handle_refusal(
         &self,
-        send: PendingSend,
+        mut send: PendingSend,
         problems: Vec<FieldProblem>,
+        recipients: &StoredRecipients,
         is_rolling_out: bool,
         is_restored: bool,
     ) -> Result<Option<ActiveRun>> {
@@ -354,12 +363,29 @@ impl Sends {
         if send.is_within(retry_period(&problems, is_rolling_out), self.clock.now()) {
             return Ok(None);
         }
+        if lacks_address(&problems)
+            && !recipients.has_profile(send.run.recipient())
+            && let Some(check_at) = self.next_profile_check(&send)
+        {
+            send.run.retry_at = Some(check_at);
+            return Ok(Some(send.run));
+        }
         let result = match refusal_result(&problems) {
             // Version 0.4 cannot read this outcome. The run continues in the same way with either.
             ActionResult::NoProvider if self.format.raise(StoreFormat::V0_5).await?.is_err() => ActionResult::NoAddress,
             result => result,
         };
         Ok(Some(self.record_result(send.run, result)))
+    }
+
+    /// Returns when to look for the recipient's profile again, or `None` if the step does not wait for it any longer.
+    fn next_profile_check(&self, send: &PendingSend) -> Option<UnixMs> {
+        let is_required = (self.progress.policy)().is_required(&send.send_step()?.1.class);
+        let now = self.clock.now();
+        let triggered_at = send.run.trigger.state.created_at;
+        let deadline = triggered_at.plus(PROFILE_WAIT);
+        let delay = now.since(triggered_at).clamp(MIN_PROFILE_CHECK_DELAY, MAX_PROFILE_CHECK_DELAY);
+        (is_required && now < deadline).then(|| now.plus(delay).min(deadline))
     }
 
     fn record_result(&self, mut run: ActiveRun, result: ActionResult) -> ActiveRun {
@@ -396,6 +422,12 @@ pub(super) fn retry_period(problems: &[FieldProblem], is_rolling_out: bool) -> D
         ActionResult::NoProvider if is_rolling_out => ROLLOUT_RETRY_PERIOD,
         _ => Duration::ZERO,
     }
+}
+
+/// Whether no channel can be used, and an address would change that.
+fn lacks_address(problems: &[FieldProblem]) -> bool {
+    problems.iter().all(|problem| unusable_channel_reason(problem).is_some())
+        && !problems.iter().all(is_missing_provider)
 }
 
 fn refusal_result(problems: &[FieldProblem]) -> ActionResult {

@@ -1,17 +1,29 @@
 //! The `throttle` step: a reservation in a cap ledger, under a key that derives from the run and the step.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::ports::caps::{CapLimit, ReserveRequest, ReserveResult};
+use belfry_core::ports::caps::{CapLimit, CapStore, ReserveRequest, ReserveResult};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_core::records::Result;
+use belfry_core::records::{Records, Result};
 use belfry_domain::workflow::{ActionResult, ReserveThrottle};
+use futures::future::try_join_all;
 
-use super::record::ActiveRun;
-use super::runner::StepRunner;
+use super::decisions::Conditions;
+use super::record::{ActiveRun, RunRecords};
 use crate::batches::Batch;
 
-impl StepRunner {
+/// Takes and frees the slots of throttles.
+pub(crate) struct Throttles {
+    pub run_records: Arc<RunRecords>,
+    pub conditions: Arc<Conditions>,
+    pub records: Arc<Records>,
+    pub caps: Arc<dyn CapStore>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl Throttles {
     /// Returns the runs whose reservation has a known result.
     pub(super) async fn reserve_throttles(
         &self,
@@ -24,6 +36,13 @@ impl StepRunner {
         for chunk in requests.chunks(MAX_BATCH_ITEMS) {
             results.extend(self.caps.reserve_caps(chunk.to_vec()).await?);
         }
+        let mut second_tries = Vec::new();
+        for ((run, throttle), result) in throttles.iter().zip(&mut results) {
+            if matches!(result, ReserveResult::Full { .. }) && run.trigger.state.replacement.is_some() {
+                second_tries.push(self.reserve_replaced_slot(run, throttle, result));
+            }
+        }
+        try_join_all(second_tries).await?;
         for ((mut run, throttle), result) in throttles.into_iter().zip(results) {
             let result = match result {
                 ReserveResult::Reserved => ActionResult::Reserved,
@@ -34,6 +53,20 @@ impl StepRunner {
             runs.push(run);
         }
         Ok(runs)
+    }
+
+    /// Tries a full throttle again if a run that `run` replaces has held a slot.
+    async fn reserve_replaced_slot(
+        &self,
+        run: &ActiveRun,
+        throttle: &ReserveThrottle,
+        result: &mut ReserveResult,
+    ) -> Result<()> {
+        if self.release_predecessors(run).await? {
+            let mut results = self.caps.reserve_caps(vec![reserve_request(throttle)]).await?;
+            *result = results.pop().unwrap_or(ReserveResult::Unavailable);
+        }
+        Ok(())
     }
 
     /// Adds to `throttled_runs` the runs whose [overflow group](ReserveThrottle::overflow_group) has an open batch, and
@@ -75,7 +108,7 @@ impl StepRunner {
 }
 
 /// Builds the request for a throttle's reservation, which takes effect at once and so needs no commit.
-fn reserve_request(throttle: &ReserveThrottle) -> ReserveRequest {
+pub(super) fn reserve_request(throttle: &ReserveThrottle) -> ReserveRequest {
     ReserveRequest {
         limits: vec![CapLimit {
             ledger_key: throttle.ledger_key,

@@ -15,6 +15,7 @@ use belfry_domain::{NotificationId, UnixMs};
 use futures::future::try_join_all;
 
 use super::progress::{ProgressReader, WaitStart};
+use super::reach::Unreached;
 use super::record::{ActiveRun, RunRecords};
 use super::sends::Sends;
 use crate::lists::{Cursor, List, Page, list_keys, step_counter_group};
@@ -46,6 +47,8 @@ pub struct RunView {
     pub render_problem: Option<String>,
     /// Whether its open wait has no deadline yet, because the awaited message has not left.
     pub is_wait_held: bool,
+    /// Only [`Runs::filter_by_reach`] sets it.
+    pub unreached: Option<Unreached>,
 }
 
 impl RunView {
@@ -66,6 +69,7 @@ impl RunView {
             skipped_channels: BTreeMap::new(),
             render_problem: None,
             is_wait_held: false,
+            unreached: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! The scenario file: recipients, topics, timed events and expected messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::person::{Identity, Person};
 use belfry_core::ports::recipients::Profile;
@@ -26,6 +26,8 @@ const DEFAULT_START: UnixMs = UnixMs(1_767_603_600_000);
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub start: UnixMs,
+    /// Comes from the configuration, so the caller sets it after parsing.
+    pub required_classes: BTreeSet<String>,
     pub(super) recipients: BTreeMap<String, Recipient>,
     pub(super) topics: BTreeMap<String, Vec<String>>,
     /// By the name of the step.
@@ -261,6 +263,7 @@ impl Scenario {
             file.expect.map(|messages| (1..).zip(messages).map(parse_expectation).collect::<Result<Vec<_>, _>>());
         Ok(Self {
             start,
+            required_classes: BTreeSet::new(),
             recipients: file.recipients,
             topics: file.topics,
             fetch: file.fetch,

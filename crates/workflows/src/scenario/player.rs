@@ -2,14 +2,15 @@
 
 mod cancellations;
 mod results;
+mod throttles;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use belfry_core::crypto::actors::FrozenActor;
 use belfry_domain::workflow::{
-    ActionResult, BatchId, DataError, Evaluator, ItemDecision, JoinBatch, NextAction, ReserveThrottle, RunEnd,
-    RunFacts, RunId, RunState, SendFact, SendNotification, SendProgress, Step, StepData, StepKind, TriggerId, Workflow,
-    check_trigger, decide_item, next_action,
+    ActionResult, BatchId, DataError, Evaluator, ItemDecision, JoinBatch, NextAction, RunEnd, RunFacts, RunId,
+    RunState, SendFact, SendNotification, SendProgress, Step, StepData, StepKind, TriggerId, Workflow, check_trigger,
+    decide_item, next_action,
 };
 use belfry_domain::{Key, UnixMs};
 use belfry_request::instant::rfc3339;
@@ -22,7 +23,7 @@ use serde_json::{Value, json};
 use super::format::{Event, FetchResult, Named, Receipt, Recipient, Scenario, Subscription, Trigger};
 use super::report::{PlayedMessage, PlayedRun, Report};
 use crate::triggers::sequence::SequenceMark;
-use crate::warnings::skipped_delay_warnings;
+use crate::warnings::timing_warnings;
 
 /// Maximum number of runs that a scenario's triggers start.
 const MAX_RUNS: usize = 10_000;
@@ -86,6 +87,7 @@ async fn play_with(
         step_data: HashMap::new(),
         topics: &scenario.topics,
         mutes: BTreeSet::new(),
+        ignores_mutes: workflow.ignores_mutes(|class| scenario.required_classes.contains(class)),
         now: scenario.start,
         recipients: scenario.recipients.clone(),
         triggers: BTreeMap::new(),
@@ -155,6 +157,7 @@ struct Player<'a> {
     topics: &'a BTreeMap<String, Vec<String>>,
     /// Pairs of topic and recipient.
     mutes: BTreeSet<(&'a String, &'a String)>,
+    ignores_mutes: bool,
     now: UnixMs,
     recipients: BTreeMap<String, Recipient>,
     triggers: BTreeMap<String, &'a Trigger>,
@@ -164,8 +167,8 @@ struct Player<'a> {
     highest_sequences: BTreeMap<&'a str, SequenceMark>,
     timers: BTreeSet<(UnixMs, Timer)>,
     open_batches: HashMap<Key, OpenBatch>,
-    /// For each throttle's ledger key, the times at which it let a run through.
-    throttles: HashMap<Key, Vec<UnixMs>>,
+    /// By the throttle's ledger key.
+    throttles: HashMap<Key, Vec<throttles::Slot>>,
     report: Report,
 }
 
@@ -218,6 +221,10 @@ impl<'a> Player<'a> {
         self.topics.get(topic).is_some_and(|subscribers| subscribers.contains(recipient))
     }
 
+    fn is_muted(&self, topic: &String, recipient: &String) -> bool {
+        !self.ignores_mutes && self.mutes.contains(&(topic, recipient))
+    }
+
     fn trigger(&mut self, trigger: &'a Trigger, refusal: Option<DataError>, key: String) -> Result<(), String> {
         if let Some(original) = self.triggers.get(&key) {
             if *original == trigger {
@@ -240,6 +247,7 @@ impl<'a> Player<'a> {
         }
         if trigger.replace {
             self.cancel_where(RunEnd::Replaced, |run| run.trigger.cancel_key == trigger.cancel_key);
+            self.release_replaced_slots();
         }
         for Named(person) in trigger.actor.iter().chain(&trigger.to.recipients) {
             self.recipients.entry(person.id.clone()).or_default().merge(person);
@@ -248,9 +256,7 @@ impl<'a> Player<'a> {
         let mut audience: BTreeSet<&String> = trigger.to.recipients.iter().map(|named| &named.0.id).collect();
         for topic in &trigger.to.topics {
             match topics.get(topic).filter(|subscribers| !subscribers.is_empty()) {
-                Some(subscribers) => {
-                    audience.extend(subscribers.iter().filter(|id| !self.mutes.contains(&(topic, *id))))
-                }
+                Some(subscribers) => audience.extend(subscribers.iter().filter(|id| !self.is_muted(topic, id))),
                 None => self.report.notes.push(format!("trigger {key}: topic {topic} has no subscribers")),
             }
         }
@@ -411,17 +417,6 @@ impl<'a> Player<'a> {
         run.state.record_progress(step, SendProgress::from_fact(SendFact::Sent, self.now));
     }
 
-    fn throttle(&mut self, run_index: usize, throttle: ReserveThrottle) {
-        let ReserveThrottle { ledger_key, limit, window, if_full, overflow_group, .. } = throttle;
-        let now = self.now;
-        let has_open_batch = overflow_group.is_some_and(|group| self.open_batches.contains_key(&group));
-        let reservation_times = self.throttles.entry(ledger_key).or_default();
-        reservation_times.retain(|at| now.since(*at) < window);
-        let is_under_limit = !has_open_batch && reservation_times.len() < limit as usize;
-        reservation_times.extend(is_under_limit.then_some(now));
-        self.runs[run_index].state.apply(if is_under_limit { ActionResult::Reserved } else { if_full }, now);
-    }
-
     async fn join_batch(
         &mut self,
         run_index: usize,
@@ -457,7 +452,7 @@ impl<'a> Player<'a> {
 
     async fn decide(&self, step: u8, run_index: usize) -> Result<ItemDecision, JobError> {
         let Run { recipient, trigger: Trigger { to, .. }, state, .. } = &self.runs[run_index];
-        let follows = |topic: &String| self.subscribes(topic, recipient) && !self.mutes.contains(&(topic, recipient));
+        let follows = |topic: &String| self.subscribes(topic, recipient) && !self.is_muted(topic, recipient);
         let batch = self.workflow.step(step).and_then(Step::batch);
         if batch.is_some_and(|batch| {
             batch.drops_as_muted(&to.topics, to.recipients.iter().any(|named| named.0.id == *recipient), follows)
@@ -494,7 +489,7 @@ impl<'a> Player<'a> {
 
     fn into_report(self) -> Report {
         let mut report = self.report;
-        report.notes.extend(skipped_delay_warnings(self.workflow).into_iter().map(|warning| warning.detail));
+        report.notes.extend(timing_warnings(self.workflow).into_iter().map(|warning| warning.detail));
         report.templates = self.workflow.sends().map(|(_, send)| send.template.clone()).collect();
         for Run { id, recipient, trigger_key, state, .. } in self.runs {
             if let Some(RunEnd::Failed(error)) = state.end() {

@@ -28,6 +28,7 @@ use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
+use belfry_request::warnings::Warnings;
 use belfry_sandbox::{Purpose, Requester};
 use belfry_service::workflows::TriggerTarget;
 use belfry_templates::conditions::RunVariables;
@@ -40,6 +41,7 @@ use super::lost_triggers::continue_lost_trigger;
 use super::people::{TriggerPeople, explain_nameless_actor};
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
 use super::request::TriggerRequest;
+use super::warnings::{warn_if_nobody_is_left, warn_if_sent_at_midnight, warn_of_other_workspace};
 use crate::WORK_LEASE;
 use crate::definitions::{Definitions, resolve_categories};
 use crate::lists::List;
@@ -92,6 +94,7 @@ pub(super) struct NewTrigger {
     content: TriggerContent,
     version: Key,
     has_inline_profiles: bool,
+    pub warnings: Warnings,
     /// The workflow's default class.
     pub class: String,
 }
@@ -132,9 +135,23 @@ impl Triggers {
         arrival: &TriggerArrival<'_>,
         body: &Node<'_>,
     ) -> Result<TriggerOutcome> {
+        self.trigger_with_warnings(caller, arrival, body, &mut Warnings::default()).await
+    }
+
+    /// Like [`Self::trigger`], and adds the warnings for the response.
+    ///
+    /// # Errors
+    /// As [`Self::trigger`].
+    pub async fn trigger_with_warnings(
+        &self,
+        caller: &Caller,
+        arrival: &TriggerArrival<'_>,
+        body: &Node<'_>,
+        warnings: &mut Warnings,
+    ) -> Result<TriggerOutcome> {
         let (id, request_fingerprint) = (arrival.id, fingerprint(&self.secret, body, None));
         let refusal = match self.plan_trigger(caller, arrival, body, &request_fingerprint, None).await? {
-            Ok(trigger) => match self.store_trigger(id, trigger).await? {
+            Ok(trigger) => match self.store_trigger(id, trigger, warnings).await? {
                 Some(receipt) => return Ok(TriggerOutcome::Created(receipt)),
                 None => None,
             },
@@ -145,8 +162,15 @@ impl Triggers {
     }
 
     /// Stores a trigger, or returns `None` if one with this id exists.
-    pub(super) async fn store_trigger(&self, id: TriggerId, trigger: NewTrigger) -> Result<Option<TriggerReceipt>> {
+    pub(super) async fn store_trigger(
+        &self,
+        id: TriggerId,
+        trigger: NewTrigger,
+        warnings: &mut Warnings,
+    ) -> Result<Option<TriggerReceipt>> {
         let NewTrigger { mut state, mut content, version, has_inline_profiles, .. } = trigger;
+        warnings.merge(trigger.warnings);
+        let brand = content.brand_id().map(str::to_owned);
         continue_lost_trigger(&self.records, id, &mut state).await?;
         if let Some(actor) = &mut content.frozen_actor {
             self.vault.seal_actor(&state.owner(), actor, &*self.rng).await?;
@@ -174,7 +198,9 @@ impl Triggers {
             self.records.remember(|| Fact::ProfilesWritten(id)).await?;
         }
         if let Some(replacement) = replacement {
-            receipt.is_superseded = Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
+            let result = Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
+            receipt.is_superseded = result.is_superseded;
+            warn_of_other_workspace(warnings, brand.as_deref(), &result.workspaces);
         }
         Ok(Some(receipt))
     }
@@ -221,7 +247,8 @@ impl Triggers {
         }
         let mut receipt = stored.receipt();
         if let Some(replacement) = stored.state.pending_replacement().filter(|_| is_same_request) {
-            receipt.is_superseded = Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
+            receipt.is_superseded =
+                Box::pin(self.cancellations.complete_replacement(id, replacement)).await?.is_superseded;
         }
         let result = if is_same_request { "duplicate" } else { "key_reused" };
         self.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::Triggered { trigger: id, result }));
@@ -261,7 +288,9 @@ impl Triggers {
             Ok(brand) => brand,
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
         };
-        self.people.identify_guests(&owner, &mut request).await?;
+        self.people.identify_guests(&owner, &mut request, &workflow).await?;
+        let mut warnings = Warnings::default();
+        warn_if_nobody_is_left(&mut warnings, &request.audience);
         let copies = match self.plan_copies(&owner, &request, &workflow) {
             Ok(copies) => copies,
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
@@ -291,7 +320,7 @@ impl Triggers {
         let has_inline_profiles = request.people.iter().any(|(_, person)| !person.patch.is_empty());
         let mut problems = self.people.plan_people(&owner, &mut request, &mut content, &used, written_at).await?;
         if problems.is_empty() {
-            problems = self.check_steps(caller, &workflow, &content, &templates).await;
+            problems = self.check_steps(caller, &workflow, &content, &templates, &mut warnings).await;
             explain_nameless_actor(&mut problems, &content, &used);
         }
         if !problems.is_empty() {
@@ -313,7 +342,7 @@ impl Triggers {
             state.plan_replacement(&self.records, list, sequence).await?;
         }
         let class = default_class(&workflow);
-        Ok(Ok(NewTrigger { state, content, has_inline_profiles, version: workflow.version, class }))
+        Ok(Ok(NewTrigger { state, content, has_inline_profiles, warnings, version: workflow.version, class }))
     }
 
     /// Returns the request's brand, or else that of its topics, so that a workspace's topic never sends outside it.
@@ -369,6 +398,7 @@ impl Triggers {
         workflow: &Workflow,
         content: &TriggerContent,
         templates: &LoadedTemplates,
+        warnings: &mut Warnings,
     ) -> Vec<FieldProblem> {
         let now = self.clock.now();
         let variables = RunVariables {
@@ -402,7 +432,8 @@ impl Triggers {
         let context = RequestContext { caller, recipients: &recipients, brands: &brands, templates };
         let mut problems = Vec::new();
         for possible_send in sends {
-            for problem in self.check_send(context, content, workflow, possible_send).await {
+            warn_if_sent_at_midnight(warnings, possible_send);
+            for problem in self.check_send(context, content, workflow, possible_send, warnings).await {
                 problems.push(match content.program {
                     Program::Workflow { .. } | Program::Test(_) => {
                         problem_in_step(problem, possible_send.name, possible_send.send.follows_batch)

@@ -96,6 +96,7 @@ impl FanOuts {
         audience: &Audience,
         skipped: &SkippedRecipients,
         limit: u16,
+        ignores_mutes: bool,
     ) -> Result<AudiencePage> {
         let (mut audience, mut skipped) = (audience.clone(), skipped.clone());
         let named_count = audience.recipients.len().min(limit.into());
@@ -111,7 +112,7 @@ impl FanOuts {
             remaining_capacity =
                 remaining_capacity.saturating_sub(u16::try_from(page.items.len().max(1)).unwrap_or(remaining_capacity));
             for subscriber in page.items {
-                if subscriber.is_muted {
+                if subscriber.is_muted && !ignores_mutes {
                     skipped.muted += 1;
                 } else {
                     recipients.insert(subscriber.recipient);

@@ -21,11 +21,13 @@ use belfry_request::fields::FieldProblem;
 use belfry_service::deliveries::cancel::StopCounts;
 
 use super::people::TriggerPeople;
-use super::record::{Phase, TriggerRecords, TriggerState};
+use super::record::{Phase, Trigger, TriggerRecords, TriggerState};
 use super::request::CancelRequest;
+use super::warnings::keeps_message_by_default;
 use crate::WORK_LEASE;
 use crate::lists::{Cursor, List, MAX_PAGE_SIZE, Page, list_keys};
 use crate::runs::record::{ActiveRun, Run, RunRecords, count_open_runs};
+use crate::runs::throttles::Throttles;
 use crate::step_data::load_exits;
 use crate::waits::wakes::RunWaker;
 
@@ -56,6 +58,8 @@ pub struct CancelCounts {
     pub messages_in_flight: u64,
     /// Notifications that the cancellation covers, and that may have arrived.
     pub messages_already_sent: u64,
+    /// Whether a notification that may still be waiting was spared only because the workflow omits `keep_messages`.
+    pub keeps_messages_by_default: bool,
 }
 
 impl CancelCounts {
@@ -122,6 +126,7 @@ pub struct Cancellations {
     pub(crate) trigger_records: Arc<TriggerRecords>,
     pub(crate) run_records: Arc<RunRecords>,
     pub(crate) people: Arc<TriggerPeople>,
+    pub(crate) throttles: Arc<Throttles>,
     pub(crate) waker: Arc<RunWaker>,
     pub(crate) records: Arc<Records>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -235,7 +240,7 @@ impl Cancellations {
                 counts.triggers += 1;
                 match runs {
                     Some(runs) => self.end_individual_runs(&runs, &mut counts).await?,
-                    None => self.end_runs_of_trigger(id, &mut pages_left, &mut counts).await?,
+                    None => drop(self.end_runs_of_trigger(id, &mut pages_left, &mut counts).await?),
                 }
             }
             if page.next_cursor.is_none() {
@@ -284,23 +289,28 @@ impl Cancellations {
     }
 
     /// Ends a cancelled trigger's runs page by page. Once `pages_left` is used up, counts the rest as pending.
+    /// Returns the trigger if it has runs.
     pub(super) async fn end_runs_of_trigger(
         &self,
         id: TriggerId,
         pages_left: &mut usize,
         counts: &mut CancelCounts,
-    ) -> Result<()> {
-        let (pending_before, mut after) = (counts.runs_pending, None);
+    ) -> Result<Option<Arc<Trigger>>> {
+        let pending_before = counts.runs_pending;
+        let mut after = None;
+        let mut trigger = None;
         loop {
             let page = list_keys(&self.records, List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
-            self.end_cancelled_runs(page.items, counts).await?;
+            let runs = self.load_with_successors(page.items).await?;
+            trigger = trigger.or_else(|| runs.first().map(|run| run.trigger.clone()));
+            self.end_loaded_runs(runs, counts).await?;
             after = page.next_cursor;
             if after.is_none() {
-                return Ok(());
+                return Ok(trigger);
             }
             if *pages_left == 0 {
                 counts.runs_pending = pending_before + count_open_runs(&self.records.store.get_counters(id.0).await?);
-                return Ok(());
+                return Ok(trigger);
             }
             *pages_left -= 1;
             store_deadline::renew();
@@ -364,13 +374,20 @@ impl Cancellations {
     /// Ends the cancelled runs among `keys` and among the runs that continue their batches. Runs that are due are
     /// left to the worker, because they may have sent a notification that they have not recorded yet.
     pub(crate) async fn end_cancelled_runs(&self, keys: Vec<Key>, counts: &mut CancelCounts) -> Result<()> {
-        let mut runs = self.load_with_successors(keys).await?;
+        self.end_loaded_runs(self.load_with_successors(keys).await?, counts).await
+    }
+
+    async fn end_loaded_runs(&self, mut runs: Vec<ActiveRun>, counts: &mut CancelCounts) -> Result<()> {
         load_exits(&self.records, &mut runs).await?;
         // Messages come first, because nothing returns to a run that has ended.
         let cancellations = Vec::from_iter(runs.iter().map(|run| self.run_records.cancel_unsent_messages(run)));
         for messages in futures::future::try_join_all(cancellations).await? {
             counts.add_messages(messages);
         }
+        Box::pin(self.throttles.release_replaced(&runs)).await?;
+        let policy = (self.trigger_records.policy)();
+        let now = self.clock.now();
+        counts.keeps_messages_by_default |= runs.iter().any(|run| keeps_message_by_default(run, &policy, now));
         self.write_run_ends(runs, counts).await
     }
 

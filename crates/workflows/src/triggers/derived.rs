@@ -9,6 +9,7 @@ use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::parse;
+use belfry_request::warnings::Warnings;
 use belfry_service::workflows::{DerivedOutcome, DerivedTrigger};
 
 use super::accept::{NewTrigger, TriggerArrival, TriggerOutcome, Triggers};
@@ -48,11 +49,14 @@ impl Triggers {
                 Some(refused(FieldProblem::new("/time", "is older than the class's expiry, so the event has expired")))
             }
             Ok(trigger) => {
-                let created_outcome = DerivedOutcome::Created { is_expired: self.is_expired(&trigger, intent_at) };
+                let created_outcome = DerivedOutcome::Created {
+                    is_expired: self.is_expired(&trigger, intent_at),
+                    warnings: trigger.warnings.clone(),
+                };
                 let is_new = if derived.dry_run {
                     self.trigger_records.load_trigger(&caller.owner(), id).await?.is_none()
                 } else {
-                    self.store_trigger(id, trigger).await?.is_some()
+                    self.store_trigger(id, trigger, &mut Warnings::default()).await?.is_some()
                 };
                 if is_new {
                     return Ok(created_outcome);

@@ -96,7 +96,7 @@ impl FanOuts {
         content: &TriggerContent,
     ) -> Result<bool> {
         let Phase::FanOut(audience) = &state.phase else { return Ok(false) };
-        let mut page = self.read_audience_page(&state.owner(), audience, &state.skipped, 1).await?;
+        let mut page = self.read_audience_page(&state.owner(), audience, &state.skipped, 1, false).await?;
         let Some(recipient) = page.recipients.pop_first() else { return Ok(false) };
         let now = self.clock.now();
         let mut record = Tracked::new(id.0, state.clone());
@@ -110,6 +110,7 @@ impl FanOuts {
         self.records.put(&mut change, &mut Tracked::new(content_key(id), content.clone()), None, |_| Index::default());
         self.run_records.put_run(&mut change, &mut run, now.plus(START_LEASE));
         change.events.extend(finished_events);
+        change.misses.extend(run.trigger.audience_misses(&record.value.skipped, &(self.policy)()));
         if !self.records.commit_all(vec![change]).await? {
             return Ok(false);
         }

@@ -9,6 +9,7 @@ use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::parse;
+use belfry_request::warnings::Warnings;
 use belfry_service::workflows::{DerivedCancellation, DerivedOutcome};
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +52,7 @@ impl Triggers {
             Err(problems) => return Ok(DerivedOutcome::Refused(problems)),
         };
         if event.dry_run {
-            return Ok(DerivedOutcome::Created { is_expired: false });
+            return Ok(DerivedOutcome::Created { is_expired: false, warnings: Warnings::default() });
         }
         self.cancellations.store_sequence(owner, event.workflow, &request).await?;
         let selection = self.cancellations.select(owner, event.workflow, &request.cancel_key).await?;
@@ -69,7 +70,7 @@ impl Triggers {
         }
         let finish = |stored: &mut Option<Receipt>| stored.iter_mut().for_each(|receipt| receipt.pending = None);
         self.vault.update(key.into(), finish).await?;
-        Ok(DerivedOutcome::Created { is_expired: false })
+        Ok(DerivedOutcome::Created { is_expired: false, warnings: Warnings::default() })
     }
 
     /// Parses and validates an event's cancellation. The inner error makes the event a dead letter.

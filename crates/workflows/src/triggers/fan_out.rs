@@ -108,15 +108,12 @@ impl FanOuts {
         let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.clock.now());
         let Phase::FanOut(audience) = &record.value.phase else { return Ok((Vec::new(), None)) };
         let page_size = remaining_count.min(MAX_SMALL_AUDIENCE);
-        let read_page = async {
-            match next_page {
-                Some(page) => Ok(page),
-                None => self.read_audience_page(&owner, audience, &record.value.skipped, page_size).await,
-            }
+        let Some(trigger) = self.trigger_of_fan_out(&record, trigger).await? else { return Ok((Vec::new(), None)) };
+        let ignores_mutes = self.trigger_records.ignores_mutes(&trigger.workflow);
+        let AudiencePage { recipients, rest, skipped } = match next_page {
+            Some(page) => page,
+            None => self.read_audience_page(&owner, audience, &record.value.skipped, page_size, ignores_mutes).await?,
         };
-        let (AudiencePage { recipients, rest, skipped }, trigger) =
-            futures::future::try_join(read_page, self.trigger_of_fan_out(&record, trigger)).await?;
-        let Some(trigger) = trigger else { return Ok((Vec::new(), None)) };
         record.value.due_at = now;
         if !record.value.is_bulk && !rest.is_empty() {
             record.value.is_bulk = true;
@@ -127,8 +124,9 @@ impl FanOuts {
             if remaining_count == 0 {
                 return None;
             }
+            let page_size = remaining_count.min(MAX_SMALL_AUDIENCE);
             // Ignore a failed read-ahead: the page is read again when it is needed.
-            self.read_audience_page(&owner, &rest, &skipped, remaining_count.min(MAX_SMALL_AUDIENCE)).await.ok()
+            self.read_audience_page(&owner, &rest, &skipped, page_size, ignores_mutes).await.ok()
         };
         let earlier_loss = self.records.loss_affecting(now);
         let (creation_result, next_page) =
@@ -140,6 +138,7 @@ impl FanOuts {
         }
         let mut change = record.value.advance_cursor(id, rest, skipped, now);
         if matches!(record.value.phase, Phase::Running) {
+            change.misses = trigger.audience_misses(&record.value.skipped, &(self.policy)());
             self.trigger_erasure.erase_data_if_audience_was_erased(&mut change, &mut record).await?;
         }
         if remaining_count > 0 {

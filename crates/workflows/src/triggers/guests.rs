@@ -7,24 +7,31 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_core::records::Result;
 use belfry_directory::recipients::guests::is_guest;
+use belfry_domain::workflow::Workflow;
 
 use super::people::TriggerPeople;
 use super::request::TriggerRequest;
 
 impl TriggerPeople {
     /// Replaces each guest with the named, excluded or subscribed recipient who has their address.
-    pub(super) async fn identify_guests(&self, owner: &Owner, request: &mut TriggerRequest) -> Result<()> {
+    pub(super) async fn identify_guests(
+        &self,
+        owner: &Owner,
+        request: &mut TriggerRequest,
+        workflow: &Workflow,
+    ) -> Result<()> {
         let audience = &mut request.audience;
         audience.excluded = self.recipients.expand_guests(owner, &audience.excluded).await?;
         if !audience.recipients.iter().any(|id| is_guest(id)) {
             return Ok(());
         }
         let inline = Vec::from_iter(request.people.iter().map(|(_, person)| person));
+        let ignores_mutes = self.trigger_records.ignores_mutes(workflow);
         let mut reached = Vec::new();
         for person in &inline {
             let Some(email) = person.guest_address().filter(|_| !audience.topics.is_empty()) else { continue };
             for id in self.recipients.find_email_holders(owner, email).await? {
-                if self.follows_any(owner, &id, &audience.topics).await? {
+                if self.follows_any(owner, &id, &audience.topics, ignores_mutes).await? {
                     reached.push(id);
                 }
             }
@@ -37,13 +44,21 @@ impl TriggerPeople {
         Ok(())
     }
 
-    async fn follows_any(&self, owner: &Owner, recipient: &str, topics: &[String]) -> Result<bool> {
+    async fn follows_any(
+        &self,
+        owner: &Owner,
+        recipient: &str,
+        topics: &[String],
+        ignores_mutes: bool,
+    ) -> Result<bool> {
         let mut after = None;
         loop {
             let page =
                 self.topics.list_recipient_topics(owner, recipient, after.as_deref(), MAX_TOPIC_PAGE_SIZE).await?;
-            let follows =
-                page.items.iter().any(|item| item.is_subscribed && !item.is_muted && topics.contains(&item.topic));
+            let follows = page
+                .items
+                .iter()
+                .any(|item| item.is_subscribed && (ignores_mutes || !item.is_muted) && topics.contains(&item.topic));
             if follows || page.next_cursor.is_none() {
                 return Ok(follows);
             }

@@ -23,6 +23,7 @@ mod reset;
 mod send_check;
 pub(crate) mod sequence;
 mod status;
+mod warnings;
 
 pub use accept::{TriggerArrival, TriggerOutcome, TriggerReceipt, Triggers};
 pub use audience::SkippedRecipients;

@@ -311,6 +311,11 @@ impl TriggerRecords {
             .any(|class| class.priority == Priority::High)
     }
 
+    pub(crate) fn ignores_mutes(&self, workflow: &Workflow) -> bool {
+        let policy = (self.policy)();
+        workflow.ignores_mutes(|class| policy.is_required(class))
+    }
+
     fn due(&self, state: &TriggerState) -> Due {
         let queue = match state.phase {
             Phase::FanOut(_) => WorkQueue::new(state.tier(state.is_bulk), self.group_of(state), WorkKind::Triggers),

@@ -42,6 +42,13 @@ pub(crate) struct Replacement {
     pub is_superseded: bool,
 }
 
+#[derive(Default)]
+pub(super) struct ReplacementResult {
+    pub is_superseded: bool,
+    /// The workspaces whose runs were cancelled.
+    pub workspaces: Vec<String>,
+}
+
 impl Replacement {
     /// Ranks a trigger that is about to be stored.
     async fn plan(records: &Records, list: List, sequence: Option<i64>, now: UnixMs) -> Result<Self> {
@@ -119,25 +126,25 @@ impl TriggerState {
 }
 
 impl Cancellations {
-    /// Cancels what the stored trigger `id` replaces, and the trigger itself if one takes precedence. Returns whether
-    /// the trigger is superseded.
-    pub(super) async fn complete_replacement(&self, id: TriggerId, own: Replacement) -> Result<bool> {
+    /// Cancels what the stored trigger `id` replaces, and the trigger itself if one takes precedence.
+    pub(super) async fn complete_replacement(&self, id: TriggerId, own: Replacement) -> Result<ReplacementResult> {
         self.records.remember(|| Fact::Replacement { trigger: id, rank: own.rank }).await?;
         if let Some(sequence) = own.sequence {
             let highest = self.raise_sequence(own.list, SequenceMark::of_trigger(sequence)).await?;
             if own.is_superseded || highest.supersedes(sequence) {
                 self.mark_cancelled(id, Scope::Replaced(own.list)).await?;
-                return self.finish_replacement(id, true).await;
+                let is_superseded = self.finish_replacement(id, true).await?;
+                return Ok(ReplacementResult { is_superseded, workspaces: Vec::new() });
             }
         }
-        let lost_by_sequence = self.cancel_replaced(id, own).await?;
-        self.finish_replacement(id, lost_by_sequence).await
+        let mut result = self.cancel_replaced(id, own).await?;
+        result.is_superseded = self.finish_replacement(id, result.is_superseded).await?;
+        Ok(result)
     }
 
-    /// Compares the trigger `id` with each other one that has its cancel key, and cancels the loser. Returns whether it
-    /// lost to a higher sequence.
-    async fn cancel_replaced(&self, id: TriggerId, own: Replacement) -> Result<bool> {
-        let mut lost_by_sequence = false;
+    /// Compares the trigger `id` with each other one that has its cancel key, and cancels the loser.
+    async fn cancel_replaced(&self, id: TriggerId, own: Replacement) -> Result<ReplacementResult> {
+        let mut result = ReplacementResult::default();
         let mut pages_left = MAX_PAGES_PER_REQUEST;
         let mut after = None;
         loop {
@@ -152,7 +159,7 @@ impl Cancellations {
                         {
                             continue;
                         }
-                        lost_by_sequence |= own.sequence.is_some() && rival.effective_sequence() > own.sequence;
+                        result.is_superseded |= own.sequence.is_some() && rival.effective_sequence() > own.sequence;
                         id
                     }
                     None if Some(other.value.created_at) > own.plain_through => continue,
@@ -163,12 +170,14 @@ impl Cancellations {
                     self.people.write_pending_profiles(other).await?;
                 }
                 self.mark_cancelled(loser, Scope::Replaced(own.list)).await?;
-                self.end_runs_of_trigger(loser, &mut pages_left, &mut CancelCounts::default()).await?;
+                let replaced = self.end_runs_of_trigger(loser, &mut pages_left, &mut CancelCounts::default()).await?;
+                let brand = replaced.as_ref().and_then(|trigger| trigger.content.brand.as_ref());
+                result.workspaces.extend(brand.filter(|brand| brand.workspace).map(|brand| brand.id.clone()));
                 store_deadline::renew();
             }
             after = page.next_cursor;
             if after.is_none() {
-                return Ok(lost_by_sequence);
+                return Ok(result);
             }
         }
     }

@@ -14,6 +14,7 @@ use belfry_domain::notification::Collapse;
 use belfry_domain::workflow::{PossibleSend, SendStep, Workflow};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::fields::FieldProblem;
+use belfry_request::warnings::Warnings;
 
 use super::accept::Triggers;
 use super::people::actors_of;
@@ -37,6 +38,7 @@ impl Triggers {
         content: &TriggerContent,
         workflow: &Workflow,
         PossibleSend { step, send, .. }: PossibleSend<'_>,
+        warnings: &mut Warnings,
     ) -> Vec<FieldProblem> {
         let results = ExpectedResults::for_send(workflow, step);
         let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.clock.now())), 1));
@@ -52,7 +54,7 @@ impl Triggers {
             collapse,
             expires_at: None,
         };
-        let mut problems = self.validate_step(context, &request, &results).await;
+        let mut problems = self.validate_step(context, &request, &results, warnings).await;
         problems.retain(|problem| unusable_channel_reason(problem).is_none() && problem.pointer != "/to/recipient");
         let policy = (self.policy)();
         if matches!(content.program, Program::Notification(_)) {
@@ -75,7 +77,7 @@ impl Triggers {
             collapse,
             expires_at: None,
         };
-        let mut problems = self.validate_step(context, &request, &results).await;
+        let mut problems = self.validate_step(context, &request, &results, warnings).await;
         // Keep only retryable problems and those with the data. Others may concern channels on which no recipient has
         // an address.
         problems.retain(|problem| {
@@ -89,12 +91,20 @@ impl Triggers {
         context: RequestContext<'_>,
         request: &StepRequest<'_>,
         results: &ExpectedResults,
+        warnings: &mut Warnings,
     ) -> Vec<FieldProblem> {
         let validate = |json: String, _| async move {
             let people = actors_of([request.content]).with_steps(results.to_json());
             self.intake.validate(context, people, &parse_step_request(&json)).await
         };
-        let mut problems = request.validate_with(validate, Vec::as_slice).await;
+        let result = request.validate_with(validate, |result| result.as_ref().err().map_or(&[], Vec::as_slice)).await;
+        let mut problems = match result {
+            Ok(found) => {
+                warnings.merge(found);
+                return Vec::new();
+            }
+            Err(problems) => problems,
+        };
         let reads_results =
             || self.people.people_used_by(&request.send.template, context.templates).is_some_and(|used| used.steps);
         problems.retain(|problem| !(results.may_cause(problem) && reads_results()));

@@ -25,6 +25,7 @@ async fn a_cancellation_counts_the_stopped_runs_and_does_not_affect_later_trigge
         unfinished_fan_outs: 1,
         runs_cancelled: 2,
         runs_already_ended: 1,
+        keeps_messages_by_default: true,
         ..CancelCounts::default()
     };
     assert_eq!(harness.cancel(&json!({"cancel_key": "all"})).await, expected);

@@ -284,6 +284,7 @@ impl Harness {
             caps: store.clone(),
             holds: store.clone(),
             pauses: pauses.clone(),
+            circuits: Arc::new(Vec::new),
             run_event_sinks: Vec::new(),
             separate_live_store: None,
         };

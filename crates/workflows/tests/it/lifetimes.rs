@@ -1,6 +1,8 @@
+use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::records::RecordStore as _;
 use belfry_core::ports::workflows::RunEraser as _;
 use belfry_test_support::policy::DAY;
+use belfry_workflows::triggers::{TriggerOutcome, TriggerTarget};
 use serde_json::json;
 
 use crate::batches::{comment, comment_steps};
@@ -106,4 +108,33 @@ async fn a_step_fails_if_an_expired_triggers_notification_still_has_its_id() {
     harness.advance_time(16 * DAY).await;
     let id = harness.start("k", &comment("new", "7")).await;
     assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted_ids().len()), ("failed", 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_time_from_the_data_can_be_three_years_ahead() {
+    let until = "{{ data.at }}";
+    for wait in [
+        json!({"name": "wait", "delay": {"until": until}}),
+        json!({"name": "wait", "wait_for": {"event": "paid", "until": until}}),
+        // The API shows the previous step with this timeout.
+        json!({"name": "wait", "wait_for": {"event": "paid", "until": until, "timeout": "366d"}}),
+    ] {
+        let harness = Harness::new(&[wait, send("mail", "email", "welcome")]).await;
+        let body = |days: u32, sequence: u8| {
+            let data = json!({"at": harness.clock.now().plus(days * DAY).0});
+            json!({"to": {"recipients": ["ann"]}, "data": data, "cancel_key": "plan", "replace": true, "sequence": sequence})
+        };
+        let too_far = harness.submit("too far", TriggerTarget::Workflow(WORKFLOW), &body(1_099, 2)).await;
+        assert!(matches!(too_far, TriggerOutcome::Refused(_)), "{too_far:?}");
+        let id = harness.start("renewed", &body(1_098, 2)).await;
+        harness.define(&[send("other", "inbox", "welcome")]).await;
+        for days in [366, 366, 365] {
+            harness.advance_time(days * DAY).await;
+        }
+        harness.start("stale", &body(0, 1)).await;
+        assert_eq!(harness.accepted_ids(), []);
+        harness.advance_time(DAY).await;
+        harness.advance_time(DAY).await;
+        assert_eq!(harness.outcomes(id).await[1], "accepted");
+    }
 }

@@ -221,9 +221,12 @@ async fn an_if_past_that_skips_only_a_delay_gets_a_warning() {
     let current = harness.service.definitions.get(&owner(), WORKFLOW).await.unwrap().unwrap();
     let catalog = harness.services.directory.catalog(&owner()).await.unwrap();
     let warnings = step_warnings(&harness.service.fetches, &owner(), &catalog, &current.workflow).await.unwrap();
-    assert_eq!(Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str())), ["/steps/0/delay/if_past"]);
+    assert_eq!(
+        Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str())),
+        ["/steps/0/delay/if_past", "/steps/1/delay/local_time"]
+    );
     let report = play(&current.workflow, &Scenario::parse(&json!({"events": []})).unwrap()).unwrap();
-    assert_eq!(report.notes, [warnings[0].detail.clone()]);
+    assert_eq!(report.notes, Vec::from_iter(warnings.into_iter().map(|warning| warning.detail)));
 }
 
 #[tokio::test(start_paused = true)]

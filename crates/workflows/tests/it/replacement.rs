@@ -20,19 +20,19 @@ fn steps() -> [Value; 2] {
     [delay("10m"), send("mail", "email", "welcome")]
 }
 
-fn replacing() -> Value {
+pub fn replacing() -> Value {
     let mut body = to(&["ann"]);
     body["replace"] = true.into();
     body
 }
 
-fn id_of(key: &str) -> TriggerId {
+pub fn id_of(key: &str) -> TriggerId {
     TriggerId::from_idempotency_key("acme", "live", "main", key)
 }
 
 impl Harness {
     /// Lets every run end, and returns those of the triggers with these keys that sent.
-    async fn senders<'k>(&self, keys: &[&'k str]) -> Vec<&'k str> {
+    pub async fn senders<'k>(&self, keys: &[&'k str]) -> Vec<&'k str> {
         for duration in [Duration::ZERO, WORK_LEASE, WORK_LEASE, 10 * MINUTE] {
             self.advance_time(duration).await;
         }

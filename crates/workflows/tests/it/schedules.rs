@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Harness, MINUTE, WORKFLOW, owner, send, to};
 
-async fn schedule_daily(harness: &Harness, trigger: &Value) {
+pub async fn schedule_daily(harness: &Harness, trigger: &Value) {
     let now = harness.clock.now();
     let schedule = json!({
         "tenant": "acme", "environment": "live", "name": "daily", "cron": "0 9 * * *", "time_zone": "UTC",

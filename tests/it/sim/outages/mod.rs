@@ -3,6 +3,7 @@
 
 mod adapters;
 mod provider;
+mod quiet;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -234,13 +235,13 @@ fn every_provider_kind_rides_out_a_short_and_a_long_outage() {
 
 #[test]
 fn a_success_releases_the_waiting_resends_and_closes_the_circuit() {
-    let scenario = Scenario::new(&plain_traits(), vec![down_for(20 * SECOND, server_error())]);
+    let scenario = Scenario::new(&plain_traits(), vec![down_for(50 * SECOND, server_error())]);
     let mut messages = messages(6, &["receipt"]);
-    messages.push((25 * SECOND, "marketing", "later".into()));
+    messages.push((55 * SECOND, "marketing", "later".into()));
     for delivery in &scenario.send(messages)[..6] {
         let times = scenario.call_times(delivery);
-        assert!(times[1] < times[0] + 3 * SECOND, "the first resend is prompt: {times:?}");
-        assert!((25 * SECOND..40 * SECOND).contains(&times[2]), "{times:?}");
+        assert!((times[0] + 27 * SECOND..times[0] + 34 * SECOND).contains(&times[1]), "{times:?}");
+        assert!((55 * SECOND..70 * SECOND).contains(&times[2]), "{times:?}");
     }
     let circuit_changes: Vec<_> = (scenario.run.world.observations().events.iter())
         .filter_map(|event| match event {
@@ -270,7 +271,7 @@ fn a_login_code_is_resent_within_half_of_its_remaining_time() {
     messages.extend((1..10).map(|index| (index * 30 * SECOND, "receipt", "bob".to_owned())));
     let code = scenario.send(messages).remove(0);
     assert_eq!(code.state, State::Accepted);
-    assert!((300 * SECOND..302 * SECOND).contains(&scenario.call_times(&code)[2]));
+    assert!((302 * SECOND..305 * SECOND).contains(&scenario.call_times(&code)[2]));
 }
 
 #[test]

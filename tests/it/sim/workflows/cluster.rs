@@ -134,6 +134,7 @@ where
         caps: store,
         holds: holds.clone(),
         pauses: Arc::new(PauseCache::new(holds.clone())),
+        circuits: Arc::new(Vec::new),
         run_event_sinks: Vec::new(),
         separate_live_store,
     });

@@ -1,5 +1,7 @@
 //! Translates API results into SMTP replies. Transient failures must be 4xx, because a client drops the email on 5xx.
 
+use belfry_domain::delivery::StateName;
+
 use crate::integrations::Relayed;
 use crate::notifications::view::Taken;
 use crate::problem::{Code, Problem};
@@ -14,7 +16,21 @@ pub(super) fn format_accepted(relayed: &Relayed) -> String {
     });
     let other_count = relayed.notifications.len().saturating_sub(1);
     let more_suffix = if other_count > 0 { format!(" and {other_count} more") } else { String::new() };
-    format!("250 2.0.0 {} as {first_id}{more_suffix}", if relayed.replayed { "Already queued" } else { "Queued" })
+    let suppressed_suffix =
+        match relayed.notifications.iter().filter(|notification| is_suppressed(notification)).count() {
+            0 => String::new(),
+            count => format!(" ({count} suppressed, which will not be sent)"),
+        };
+    let status = if relayed.replayed { "Already queued" } else { "Queued" };
+    format!("250 2.0.0 {status} as {first_id}{more_suffix}{suppressed_suffix}")
+}
+
+fn is_suppressed(notification: &Taken) -> bool {
+    let state = match notification {
+        Taken::Receipt(receipt) => receipt.state,
+        Taken::Remembered(tombstone) => &tombstone.state,
+    };
+    state == StateName::Suppressed.name()
 }
 
 pub(super) fn format_rejected(problem: &Problem) -> String {

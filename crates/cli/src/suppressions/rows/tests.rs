@@ -16,6 +16,9 @@ fn parse_with(options: &Options, file: &[u8]) -> Vec<Value> {
                     Value::from,
                     |request| {
                         let mut body = request.to_body();
+                        if request.has_default_kind {
+                            body["kind"] = "manual".into();
+                        }
                         if !request.warnings.is_empty() {
                             body["warnings"] = json!(request.warnings);
                         }

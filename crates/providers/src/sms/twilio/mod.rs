@@ -172,6 +172,14 @@ impl Provider for TwilioProvider {
         allowed_country(&address.0, self.countries()).is_ok()
     }
 
+    fn max_sms_segments(&self) -> Option<u16> {
+        Some(self.rules.max_segments)
+    }
+
+    fn loses_sender_to_brand(&self, sms_from: &str) -> bool {
+        self.rules.loses_sender_to_brand(sms_from)
+    }
+
     fn settings_fingerprint(&self) -> Option<String> {
         Some(self.rules.sender_fingerprint())
     }

@@ -10,6 +10,7 @@
 pub mod backpressure;
 mod batch;
 mod cleanup;
+mod misses;
 mod run;
 
 use std::collections::BTreeMap;
@@ -185,17 +186,16 @@ impl FanOutLoop<'_> {
         if broadcast.is_abandoned(now)
             && let Ok(aborted_broadcast) = broadcast.abort(HaltReason::Abandoned, now)
         {
-            self.write_broadcast(&aborted_broadcast).await?;
-            return Ok(());
+            return self.halt(&broadcast, &aborted_broadcast).await;
         }
         if broadcast.state == BroadcastState::Running && restored_at.is_some_and(|at| broadcast.touched_at <= at) {
-            return self.write_broadcast(&broadcast.pause_for_restore()).await.map(drop);
+            return self.halt(&broadcast, &broadcast.pause_for_restore()).await;
         }
         if !broadcast.is_due(now) {
             return cleanup::delete_leftover_rows(self.deps, broadcast).await.map(drop);
         }
         if self.must_pause_as_late(&broadcast, now).await? {
-            return self.write_broadcast(&broadcast.pause_as_late(now)).await.map(drop);
+            return self.halt(&broadcast, &broadcast.pause_as_late(now)).await;
         }
         if self.fan_outs.len() >= MAX_FAN_OUTS
             || self.fan_outs.values().filter(|active_fan_out| active_fan_out.belongs_to(&broadcast.tenant)).count()
@@ -228,17 +228,20 @@ impl FanOutLoop<'_> {
 
     /// Writes the broadcast. Returns `false` if another writer changed it first.
     async fn write_broadcast(&self, broadcast: &Broadcast) -> Result<bool, StoreError> {
-        let was_written =
-            with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.deps.broadcasts.write_broadcast(broadcast))
-                .await?;
-        if was_written && broadcast.state != BroadcastState::Running {
-            emit_broadcast_event(self.deps, broadcast);
+        with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.deps.broadcasts.write_broadcast(broadcast)).await
+    }
+
+    async fn halt(&self, before: &Broadcast, halted: &Broadcast) -> Result<(), StoreError> {
+        if self.write_broadcast(halted).await? {
+            report_stop(self.deps, before, halted);
         }
-        Ok(was_written)
+        Ok(())
     }
 }
 
-fn emit_broadcast_event(deps: &FanOutDeps, broadcast: &Broadcast) {
+/// Reports that a broadcast has finished, or was paused or aborted.
+fn report_stop(deps: &FanOutDeps, before: &Broadcast, broadcast: &Broadcast) {
+    misses::report_remaining_rows(deps, before, broadcast);
     deps.telemetry
         .record(&TelemetryEvent::Broadcast { id: broadcast.id, event: BroadcastEvent::from_broadcast(broadcast) });
 }

@@ -15,7 +15,7 @@ use futures::future::{join, try_join, try_join_all};
 
 use super::backpressure::Backpressure;
 use super::batch::{BatchReader, LoadedChunk, PREPARE_TIME_BUDGET, PreparedBatch};
-use super::{FanOutDeps, OWNERSHIP_TIMEOUT, STORE_TIMEOUT, emit_broadcast_event};
+use super::{FanOutDeps, OWNERSHIP_TIMEOUT, STORE_TIMEOUT, misses, report_stop};
 use crate::broadcasts::row::BroadcastContent;
 use crate::broadcasts::row_service::{AcceptedRows, PreparedRow};
 
@@ -211,7 +211,11 @@ impl FanOut {
         let clock = &*deps.clock;
         let progress =
             FanOutProgress { counts: accepted_rows.counts, refused_rows: accepted_rows.refused, next_cursor: cursor };
+        let previous_revision = self.broadcast.rev;
         let outcome = self.write_broadcast(deps, self.broadcast.apply_step(progress, clock.now())).await?;
+        if self.broadcast.rev != previous_revision {
+            misses::report_rejected_rows(deps, &self.broadcast, &accepted_rows.rejections);
+        }
         // If the broadcast was stopped between the check above and this write, the cancellation of its group may have
         // missed these rows, so cancel them here.
         if matches!(outcome, FanOutStep::Finished)
@@ -239,11 +243,11 @@ impl FanOut {
             return Ok(FanOutStep::Finished);
         }
         self.revision_seen_at = deps.clock.monotonic();
-        self.broadcast = broadcast;
+        let before = std::mem::replace(&mut self.broadcast, broadcast);
         if self.broadcast.state == BroadcastState::Running {
             return Ok(FanOutStep::Progressed);
         }
-        emit_broadcast_event(deps, &self.broadcast);
+        report_stop(deps, &before, &self.broadcast);
         Ok(FanOutStep::Finished)
     }
 

@@ -1,0 +1,68 @@
+//! Warnings about a notification that is accepted, but will not arrive as its caller expects.
+
+use belfry_core::message::RenderedContent;
+use belfry_core::message::sms::count_sms_segments;
+use belfry_core::policy::PolicySource;
+use belfry_core::policy::routing::RouteSubject;
+use belfry_core::ports::deliveries::NewNotification;
+use belfry_domain::{ChannelKind, State};
+use belfry_request::warnings::{WarningCode, Warnings};
+use belfry_templates::inputs::{ContentSource, RenderInputs};
+
+use super::submission::ValidationContext;
+
+/// In either encoding, an SMS segment holds at least this many bytes of the text's UTF-8.
+const MIN_SEGMENT_BYTES: usize = 67;
+
+/// Warns about an SMS that exceeds `max_segments`, which is the same for all providers of a route.
+pub(super) fn check_sms_length(
+    context: &ValidationContext<'_>,
+    class: &str,
+    inputs: &RenderInputs,
+    message: &RenderedContent,
+    warnings: &mut Warnings,
+) {
+    let RenderedContent::Sms { text, .. } = message else { return };
+    let brand = inputs.brand.as_ref().map(|brand| brand.id.as_str());
+    let subject = RouteSubject { class, tenant: &context.request_context.caller.tenant, brand };
+    let routes = context.policy.route_providers(ChannelKind::Sms, subject);
+    let limit =
+        routes.iter().find_map(|route| context.policy.providers.get(&route.provider)?.adapter.max_sms_segments());
+    let Some(limit) = limit.map(usize::from).filter(|limit| text.len() > limit * MIN_SEGMENT_BYTES) else { return };
+    let count = count_sms_segments(text);
+    if count > limit {
+        let message = format!(
+            "The SMS needs {count} segments and the provider allows {limit}, so it will fail. Shorten it, or raise \
+             max_segments. A single curly quote or emoji reduces every segment from 153 characters to 67."
+        );
+        warnings.add(WarningCode::SmsTooLong, message);
+    }
+}
+
+/// Warns about template syntax in inline content.
+pub(super) fn check_placeholders(source: &ContentSource, warnings: &mut Warnings) {
+    let ContentSource::Inline(content) = source else { return };
+    let texts = [&content.subject, &content.text, &content.html, &content.sms].into_iter().flatten();
+    let mut parts = texts.map(String::as_str).chain(content.push.iter().map(|push| push.get()));
+    if parts.any(|part| part.contains("{{")) {
+        warnings.add(
+            WarningCode::ContentNotRendered,
+            "The inline content contains {{ and is sent exactly as written. Use a template to fill in variables.",
+        );
+    }
+}
+
+/// Warns if a required message is suppressed on every channel. A copy to somebody else does not reach the recipient.
+pub(super) fn check_suppressed(planned: &NewNotification, policy: &PolicySource, warnings: &mut Warnings) {
+    let mut deliveries = planned.deliveries.iter();
+    if deliveries.all(|delivery| delivery.state == State::Suppressed || delivery.is_cc_or_bcc())
+        && policy().classes.get(&planned.notification.class).is_some_and(|class| class.required)
+    {
+        let message = format!(
+            "The required message {} will not be sent, because its address is suppressed. Lift the suppression if \
+             the address works again, or set the class's escalation to fall back to another channel.",
+            planned.notification.id
+        );
+        warnings.add(WarningCode::RequiredSuppressed, message);
+    }
+}

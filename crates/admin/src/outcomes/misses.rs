@@ -1,0 +1,80 @@
+//! Reads the stored counts of missed required messages, for a tenant's report and for the alert on their rate.
+
+use belfry_core::crypto::vault::Vault;
+use belfry_core::observe::TelemetryEvent;
+use belfry_core::observe::counters::Counters;
+use belfry_core::observe::misses::{MissCounts, MissGroup};
+use belfry_core::observe::outcomes::Outcomes;
+use belfry_core::ports::deliveries::Owner;
+use belfry_domain::UnixMs;
+use belfry_domain::ending::is_high_miss_rate;
+
+use super::buckets::{self, Bucket};
+use super::{MINUTES, TimeRange};
+use crate::{Admin, Result};
+
+/// The required messages of one tenant and environment that were missed since `from`.
+pub struct MissReport {
+    pub from: UnixMs,
+    /// Largest first.
+    pub groups: Vec<MissGroup>,
+}
+
+impl MissReport {
+    pub async fn load(vault: &Vault, owner: &Owner, range: TimeRange, now: UnixMs) -> Result<Self> {
+        let mut total = MissCounts::default();
+        for group in read_counts(vault, &owner.environment, range, now).await?.iter().flat_map(|counts| &counts.groups)
+        {
+            if group.key.tenant == owner.tenant && group.key.environment == owner.environment {
+                total.add_group(group);
+            }
+        }
+        total.groups.sort_by_key(|group| std::cmp::Reverse(group.count));
+        Ok(Self { from: UnixMs(range.indexes(now).start * range.step_ms), groups: total.groups })
+    }
+}
+
+async fn read_counts(vault: &Vault, environment: &str, range: TimeRange, now: UnixMs) -> Result<Vec<MissCounts>> {
+    let keys = range.indexes(now).map(|index| range.overview_key(environment, index)).collect();
+    buckets::read(vault, keys, |bucket: Bucket<Outcomes>| bucket.counts.misses).await
+}
+
+impl Admin {
+    /// Reports each cause in people's addresses whose rate is high. The counts are those of all nodes, because a node
+    /// that only takes receipts sees nothing but bounces.
+    pub async fn check_miss_rates(&self) -> Result<()> {
+        let mut misses = Counters::default();
+        let mut tried_count = 0;
+        for counts in read_counts(&self.deps.vault, "live", MINUTES, self.deps.clock.now()).await? {
+            misses.add_all(&counts.address_misses);
+            tried_count += self.sum_required_classes(&counts.tried, "");
+        }
+        if !misses.0.values().any(|missed_count| is_high_miss_rate(*missed_count, tried_count)) {
+            return Ok(());
+        }
+        // A suppression shows at accept, while the other messages may wait for hours, so those count too.
+        let live_accepts = |counters: &Counters| {
+            self.sum_required_classes(counters, "in/").saturating_sub(self.sum_required_classes(counters, "test_in/"))
+        };
+        let total_count = tried_count.max(self.history(MINUTES.steps).await?.buckets.iter().map(live_accepts).sum());
+        for (cause, missed_count) in misses.0 {
+            if let Ok(cause) = cause.parse()
+                && is_high_miss_rate(missed_count, total_count)
+            {
+                self.deps.telemetry.record(&TelemetryEvent::HighMissRate { cause, missed_count, total_count });
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds up the counters whose name is `prefix` followed by a required class.
+    fn sum_required_classes(&self, counters: &Counters, prefix: &str) -> u64 {
+        let is_required = |class: &str| self.deps.node_services.is_required_class(class);
+        counters
+            .0
+            .iter()
+            .filter(|(name, _)| name.strip_prefix(prefix).is_some_and(is_required))
+            .map(|(_, count)| count)
+            .sum()
+    }
+}

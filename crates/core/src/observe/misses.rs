@@ -1,0 +1,143 @@
+//! Required messages that were [missed](belfry_domain::ending): the telemetry event, and its counts in the statistics.
+
+use belfry_domain::delivery::StateName;
+use belfry_domain::ending::{MissCause, Subject};
+use belfry_domain::workflow::TEST_SUFFIX;
+use belfry_domain::{Delivery, Notification, UnixMs};
+use serde::{Deserialize, Serialize};
+
+use super::counters::Counters;
+use super::{TelemetryEvent, TelemetrySink};
+use crate::ports::deliveries::Owner;
+
+/// Maximum number of groups in one time bucket. Further groups are in the log, the metric and the alert only.
+const MAX_GROUPS: usize = 500;
+
+/// Messages in a required class that were missed together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Miss {
+    pub owner: Owner,
+    pub class: String,
+    pub cause: MissCause,
+    pub count: u64,
+    /// The notification, trigger or broadcast that has the details.
+    pub id: Option<String>,
+    /// For a delivery, the state by which a search finds it.
+    pub state: Option<StateName>,
+    /// For a delivery that bounced later, when its provider accepted it.
+    pub sent_at: Option<UnixMs>,
+}
+
+impl Miss {
+    #[must_use]
+    pub fn new(owner: Owner, class: &str, cause: MissCause) -> Self {
+        Self { owner, class: class.to_owned(), cause, count: 1, id: None, state: None, sent_at: None }
+    }
+
+    /// Returns `None` for the test of a workflow, whose author sees the result.
+    #[must_use]
+    pub fn of_notification(notification: &Notification, cause: MissCause) -> Option<Self> {
+        if notification.workflow.as_ref().is_some_and(|origin| origin.name.ends_with(TEST_SUFFIX)) {
+            return None;
+        }
+        let owner = Owner { tenant: notification.tenant.clone(), environment: notification.environment.clone() };
+        Some(Self { id: Some(notification.id.to_string()), ..Self::new(owner, &notification.class, cause) })
+    }
+
+    /// Returns `None` unless the delivery was missed.
+    #[must_use]
+    pub fn of_delivery(delivery: &Delivery, notification: &Notification) -> Option<Self> {
+        let miss = Self::of_notification(notification, Subject::Delivery(delivery).miss_cause()?)?;
+        Some(Self { state: Some(delivery.state.name()), sent_at: delivery.first_sent_at(), ..miss })
+    }
+
+    /// Whether it concerns real people, and so belongs in the metric and the alert.
+    #[must_use]
+    pub fn is_live(&self) -> bool {
+        self.owner.environment == "live"
+    }
+}
+
+impl From<Miss> for TelemetryEvent {
+    fn from(miss: Miss) -> Self {
+        Self::RequiredMissed(Box::new(miss))
+    }
+}
+
+impl dyn TelemetrySink {
+    /// Reports misses. Call it once the write that caused them is confirmed.
+    pub fn report_misses(&self, misses: impl IntoIterator<Item = Miss>) {
+        for miss in misses.into_iter().filter(|miss| miss.count > 0) {
+            self.record(&miss.into());
+        }
+    }
+}
+
+/// What the misses of a group have in common. Names are stored as text, so that a later release can add causes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissGroupKey {
+    pub tenant: String,
+    /// For `test`, this includes the generation, so that a reset clears the report.
+    pub environment: String,
+    pub class: String,
+    pub cause: String,
+    pub state: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissGroup {
+    pub key: MissGroupKey,
+    pub count: u64,
+    pub last_at: UnixMs,
+    pub last_id: Option<String>,
+}
+
+impl MissGroup {
+    pub(super) fn new(miss: &Miss, now: UnixMs) -> Self {
+        let key = MissGroupKey {
+            tenant: miss.owner.tenant.clone(),
+            environment: miss.owner.environment.clone(),
+            class: miss.class.clone(),
+            cause: miss.cause.to_string(),
+            state: miss.state.map(|state| state.to_string()),
+        };
+        Self { key, count: miss.count, last_at: now, last_id: miss.id.clone() }
+    }
+}
+
+/// One time bucket's misses, and the counts from which the alert computes their rate.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissCounts {
+    /// Counted at the time of the miss.
+    pub groups: Vec<MissGroup>,
+    /// By cause, the misses that are due to people's addresses. A bounce counts at the time of its send, or the late
+    /// bounces of a busy hour would be most of a quiet one.
+    pub address_misses: Counters,
+    /// By class, the messages that were sent or are among `address_misses`.
+    pub tried: Counters,
+}
+
+impl MissCounts {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub fn add_group(&mut self, added: &MissGroup) {
+        if let Some(group) = self.groups.iter_mut().find(|group| group.key == added.key) {
+            group.count += added.count;
+            if added.last_at >= group.last_at {
+                group.last_at = added.last_at;
+                group.last_id.clone_from(&added.last_id);
+            }
+        } else if self.groups.len() < MAX_GROUPS {
+            self.groups.push(added.clone());
+        }
+    }
+
+    pub(super) fn add_all(&mut self, other: &Self) {
+        other.groups.iter().for_each(|group| self.add_group(group));
+        self.address_misses.add_all(&other.address_misses);
+        self.tried.add_all(&other.tried);
+    }
+}

@@ -1,0 +1,222 @@
+//! Sorts every way in which a message can end into reached, not wanted, unknown and missed. The matches are exhaustive,
+//! so that a new state or reason has to choose.
+
+mod cause;
+
+pub use self::cause::{AlertRule, MissCause, is_high_miss_rate};
+use crate::broadcast::HaltReason;
+use crate::funnel::Stage;
+use crate::notification::ChannelSkipReason;
+use crate::workflow::{RunEnd, StepOutcome};
+use crate::{ChannelKind, Delivery, ReasonCode, State};
+
+/// What became of a message, from its person's point of view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// A provider or the inbox took it, and no bounce is known.
+    Reached,
+    /// The caller, the workflow or the person decided against it.
+    NotWanted,
+    /// It may have arrived.
+    Unknown,
+    Missed(MissCause),
+}
+
+/// Something that can decide a message's [`Ending`].
+#[derive(Clone, Copy, Debug)]
+pub enum Subject<'a> {
+    Delivery(&'a Delivery),
+    /// The outcome of a `send` step.
+    Step(StepOutcome),
+    /// A channel that a `send` step left out, while it used another.
+    SkippedChannel(ChannelSkipReason),
+    /// The `send` steps that a run had not reached when it ended.
+    RemainingSteps(RunEnd),
+    /// A time at which a schedule was due and did not run.
+    SkippedSlot,
+    RejectedSlot(Rejection),
+    RejectedRow(Rejection),
+    RejectedEvent(Rejection),
+    /// The rows that a broadcast had not reached when it was paused or aborted.
+    RemainingRows(HaltReason),
+}
+
+/// Why a schedule's slot, a broadcast's row or an event created no message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rejection {
+    /// The person has opted out, or was deleted or erased.
+    PersonRemoved,
+    /// An earlier copy may have been sent, too long ago to be recognised.
+    PossibleRepeat,
+    NoAddress,
+    InvalidAddress,
+    /// Any other problem, such as a missing template or variable.
+    InvalidRequest,
+}
+
+impl Subject<'_> {
+    /// Returns `None` if the message has not ended here: it still waits, or it continues as a delivery or in a batch.
+    #[must_use]
+    pub fn ending(self) -> Option<Ending> {
+        match self {
+            Self::Delivery(delivery) => delivery_ending(delivery),
+            Self::Step(outcome) => step_ending(outcome),
+            Self::SkippedChannel(reason) => Some(match reason {
+                ChannelSkipReason::NoAddress => Ending::NotWanted,
+                ChannelSkipReason::NoProvider => Ending::Missed(MissCause::NoProvider),
+                ChannelSkipReason::TooLarge | ChannelSkipReason::RenderFailed | ChannelSkipReason::Unsupported => {
+                    Ending::Missed(MissCause::InvalidContent)
+                }
+            }),
+            Self::RemainingSteps(end) => match end {
+                RunEnd::Completed | RunEnd::Merged => None,
+                RunEnd::Stopped
+                | RunEnd::Throttled
+                | RunEnd::Cancelled
+                | RunEnd::Replaced
+                | RunEnd::Exited(_)
+                | RunEnd::Dropped(_)
+                | RunEnd::Muted => Some(Ending::NotWanted),
+                RunEnd::Failed(_) => Some(Ending::Missed(MissCause::RunFailed)),
+            },
+            Self::SkippedSlot => Some(Ending::Missed(MissCause::ScheduleMissed)),
+            Self::RejectedSlot(rejection) => Some(rejection_ending(rejection, MissCause::ScheduleRejected)),
+            Self::RejectedRow(rejection) => Some(rejection_ending(rejection, MissCause::RowRejected)),
+            Self::RejectedEvent(rejection) => Some(rejection_ending(rejection, MissCause::EventRejected)),
+            Self::RemainingRows(reason) => match reason {
+                HaltReason::Canary => None,
+                HaltReason::OperatorRequested | HaltReason::Cancelled => Some(Ending::NotWanted),
+                HaltReason::Restored => Some(Ending::Unknown),
+                HaltReason::RowsLost | HaltReason::Abandoned | HaltReason::Late => {
+                    Some(Ending::Missed(MissCause::BroadcastHalted))
+                }
+            },
+        }
+    }
+
+    /// Returns why the message was missed, if it was.
+    #[must_use]
+    pub fn miss_cause(self) -> Option<MissCause> {
+        match self.ending()? {
+            Ending::Missed(cause) => Some(cause),
+            Ending::Reached | Ending::NotWanted | Ending::Unknown => None,
+        }
+    }
+}
+
+fn delivery_ending(delivery: &Delivery) -> Option<Ending> {
+    // A read receipt or a click proves that a call arrived, without changing the state.
+    let unconfirmed = || if delivery.stages().contains(Stage::Delivered) { Ending::Reached } else { Ending::Unknown };
+    let reason = delivery.last_reason.as_ref().map_or(ReasonCode::Unrecognised, |reason| reason.code);
+    Some(match delivery.state {
+        State::Scheduled { .. } | State::Queued | State::Deferred { .. } | State::Sending { .. } => return None,
+        State::Accepted | State::Delivered => Ending::Reached,
+        State::Cancelled | State::Superseded => Ending::NotWanted,
+        State::Unknown => unconfirmed(),
+        State::Parked { .. } | State::Expired if delivery.maybe_sent => unconfirmed(),
+        State::Expired => Ending::Missed(MissCause::Expired),
+        State::Parked { .. } => Ending::Missed(MissCause::Parked),
+        State::Failed if delivery.manual_resolution.is_some() => Ending::Missed(MissCause::Parked),
+        State::Bounced if reason != ReasonCode::SenderStopped => Ending::Missed(bad_address(delivery.channel)),
+        State::Bounced | State::Failed | State::Suppressed => reason_ending(reason, delivery),
+    })
+}
+
+fn bad_address(channel: ChannelKind) -> MissCause {
+    if channel.is_push() { MissCause::NoDevice } else { MissCause::BadAddress }
+}
+
+/// Returns the ending of a delivery that was refused or suppressed for `reason`.
+fn reason_ending(reason: ReasonCode, delivery: &Delivery) -> Ending {
+    use ReasonCode as Code;
+    Ending::Missed(match reason {
+        Code::TurnedOff | Code::NotAskedFor | Code::RecipientRemoved => return Ending::NotWanted,
+        // Belfry applies these only to optional classes, whereas a provider's own list stops every class.
+        Code::Complained | Code::Unsubscribed if delivery.state == State::Suppressed => return Ending::NotWanted,
+        Code::Complained | Code::Unsubscribed | Code::BouncedBefore | Code::SenderStopped | Code::BlockedByHand => {
+            MissCause::Suppressed
+        }
+        Code::NoSuchRecipient
+        | Code::RecipientRefused
+        | Code::NotSupported
+        | Code::BadNumber
+        | Code::PhoneUnreachable
+        | Code::EndpointRefused
+        | Code::EndpointGone => bad_address(delivery.channel),
+        Code::AddressRemoved | Code::DestinationRemoved | Code::EndpointRemoved => MissCause::NoAddress,
+        Code::BadToken
+        | Code::TokenMalformed
+        | Code::InternalEndpoint
+        | Code::WrongApp
+        | Code::TokenNewer
+        | Code::DeviceRemoved
+        | Code::DeviceDead
+        | Code::DeviceQuarantined
+        | Code::DeviceMoved => MissCause::NoDevice,
+        Code::NotAllowed | Code::BlockedByPolicy => MissCause::NotAllowed,
+        Code::RenderFailed | Code::TooLarge => MissCause::InvalidContent,
+        Code::CapReached => MissCause::Capped,
+        Code::ContentRefused
+        | Code::PolicyRefused
+        | Code::CredentialRefused
+        | Code::SetupRefused
+        | Code::ThirdPartyRefused
+        | Code::ClockSkew
+        | Code::QuotaExceeded
+        | Code::AccountRefused
+        | Code::SenderRefused
+        | Code::TryLater
+        | Code::RateLimited
+        | Code::Unreachable
+        | Code::TlsFailed
+        | Code::TimedOutBefore
+        | Code::TimedOutAfter
+        | Code::CutAfter
+        | Code::ShutDown
+        | Code::Panicked
+        | Code::WorkerDied
+        | Code::ProviderFailed
+        | Code::Unrecognised
+        | Code::LeaseLost
+        | Code::LookedUpAbsent
+        | Code::RecordLost
+        | Code::Ok
+        | Code::Edited
+        | Code::PossibleDuplicate => MissCause::Refused,
+    })
+}
+
+const fn step_ending(outcome: StepOutcome) -> Option<Ending> {
+    match outcome {
+        StepOutcome::NoAddress => Some(Ending::Missed(MissCause::NoAddress)),
+        StepOutcome::NoProvider => Some(Ending::Missed(MissCause::NoProvider)),
+        StepOutcome::Expired => Some(Ending::Missed(MissCause::TooLate)),
+        StepOutcome::Skipped(_) | StepOutcome::NotTaken | StepOutcome::Throttled | StepOutcome::Stopped(_) => {
+            Some(Ending::NotWanted)
+        }
+        StepOutcome::Accepted(_)
+        | StepOutcome::Delayed { .. }
+        | StepOutcome::Joined { .. }
+        | StepOutcome::Passed
+        | StepOutcome::Instant
+        | StepOutcome::HandedOn
+        | StepOutcome::OverLimit
+        | StepOutcome::Branched(_)
+        | StepOutcome::Waiting { .. }
+        | StepOutcome::Matched { .. }
+        | StepOutcome::TimedOut { .. }
+        | StepOutcome::Fetching(_)
+        | StepOutcome::Fetched
+        | StepOutcome::FetchFailed(_) => None,
+    }
+}
+
+const fn rejection_ending(rejection: Rejection, invalid_request_cause: MissCause) -> Ending {
+    match rejection {
+        Rejection::PersonRemoved => Ending::NotWanted,
+        Rejection::PossibleRepeat => Ending::Unknown,
+        Rejection::NoAddress => Ending::Missed(MissCause::NoAddress),
+        Rejection::InvalidAddress => Ending::Missed(MissCause::BadAddress),
+        Rejection::InvalidRequest => Ending::Missed(invalid_request_cause),
+    }
+}

@@ -1,0 +1,104 @@
+//! The `Belfry-Warning` header: each mistake raises its code, and the corrected request raises none.
+
+use belfry_request::warnings::WarningCode;
+use serde_json::json;
+use tokio::runtime::Runtime;
+
+use crate::server::LiveServer;
+
+fn start(config: &str) -> LiveServer {
+    LiveServer::start(Runtime::new().unwrap(), config, &[])
+}
+
+#[test]
+fn the_manual_lists_exactly_the_warning_codes() {
+    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/api.md")).unwrap();
+    let section = manual.split("\n## ").find(|section| section.starts_with("Warnings")).unwrap();
+    let listed = Vec::from_iter(section.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()));
+    assert_eq!(listed, Vec::from_iter(WarningCode::ALL.iter().map(|code| code.name())));
+}
+
+#[test]
+fn a_suppressed_required_message_warns_unless_it_has_another_channel() {
+    let server = start(
+        "[classes.receipt.escalation]\nfirst = 'email'\nthen = [{ after = '1h', unless = 'accepted', channel = 'sms' }]\n\
+         [integrations.targets.ops]\nclass = 'security'\nto = ['mailto:fay@example.com']",
+    );
+    let post = |path, body| server.warning_codes("POST", path, &body);
+    let bounce = json!({"channel": "email", "address": "fay@example.com", "kind": "hard_bounce"});
+    assert_eq!(post("/v1/suppressions", bounce), "");
+    let to = json!({"email": "fay@example.com", "phone": "+46701234567"});
+    let content = json!({"subject": "Hi", "text": "Hi", "sms": "Hi"});
+    for (class, expected) in [("security", "required_suppressed"), ("receipt", ""), ("transactional", "")] {
+        assert_eq!(
+            post("/v1/notifications", json!({"class": class, "to": to, "content": content})),
+            expected,
+            "{class}"
+        );
+    }
+    let copied = json!({"subject": "Hi", "text": "Hi", "cc": ["bob@example.com"]});
+    let items = ["a", "b"].map(|key| json!({"key": key, "class": "security", "to": to, "content": copied}));
+    assert_eq!(post("/v1/notifications/batch", json!({"items": items})), "required_suppressed");
+    assert_eq!(post("/notify/ops", json!({"body": "Hi"})), "required_suppressed");
+    let code = |channels| json!({"recipient": "fay", "purpose": "login", "to": to, "channels": channels});
+    assert_eq!(post("/v1/codes", code(json!(["email"]))), "required_suppressed");
+    assert_eq!(post("/v1/codes", code(json!(null))), "");
+}
+
+#[test]
+fn inline_content_with_a_placeholder_warns() {
+    let server = start("");
+    for (text, expected) in [("Hi {{ belfry.recipient.name }}", "content_not_rendered"), ("Hi", "")] {
+        let mut body = json!({"class": "transactional", "content": {"subject": "Hi", "text": text}});
+        assert_eq!(server.warning_codes("POST", "/v1/topics/doc/notifications", &body), expected);
+        body["to"] = json!({"email": "ann@example.com"});
+        assert_eq!(server.warning_codes("POST", "/v1/notifications", &body), expected);
+    }
+}
+
+#[test]
+fn an_omitted_field_that_removes_an_opt_in_or_a_brand_warns() {
+    let server = start("");
+    server.put("/v1/brands/acme", &json!({"name": "Acme", "workspace": true}));
+    let opt_in = json!({"class": "transactional", "defaults": {"all": false}});
+    let tracked = json!({"class": "transactional", "track": ["clicks"]});
+    let branded = json!({"brand": "acme"});
+    for (path, stored, new, expected) in [
+        ("/v1/categories/a", &opt_in, &tracked, "opt_in_removed"),
+        ("/v1/categories/b", &opt_in, &json!({"class": "transactional", "defaults": {}}), ""),
+        ("/v1/categories/c", &tracked, &tracked, ""),
+        ("/v1/topics/a", &branded, &json!({"title": "Budget"}), "topic_brand_removed"),
+        ("/v1/topics/b", &branded, &json!({"title": "Budget", "brand": null}), ""),
+        ("/v1/topics/c", &json!({"title": "Plan"}), &json!({"title": "Budget"}), ""),
+    ] {
+        assert_eq!(server.warning_codes("PUT", path, stored), "", "{path}");
+        assert_eq!(server.warning_codes("PUT", path, new), expected, "{path}");
+    }
+}
+
+#[test]
+fn a_required_schedule_warns_until_it_has_a_policy_for_missed_runs() {
+    let server = start("");
+    let data = json!({"order": 1});
+    for (class, expected) in [("receipt", "missed_runs_skipped"), ("transactional", "")] {
+        server.put(
+            "/v1/workflows/ship",
+            &json!({"class": class, "steps": [{"name": "mail", "send": {"template": "order_shipped"}}]}),
+        );
+        let category = format!("{class}-orders");
+        server.put(&format!("/v1/categories/{category}"), &json!({"class": class}));
+        let to = json!({"email": "ann@example.com"});
+        for mut schedule in [
+            json!({"notification": {"class": class, "to": to, "template": "order_shipped", "data": data}}),
+            json!({"notification": {"category": category, "to": to, "template": "order_shipped", "data": data}}),
+            json!({"topic": "doc", "notification": {"class": class, "template": "order_shipped", "data": data}}),
+            json!({"workflow": "ship", "trigger": {"to": {"recipients": ["ann"]}, "data": data}}),
+        ] {
+            schedule["cron"] = json!("0 9 1 * *");
+            schedule["time_zone"] = json!("UTC");
+            assert_eq!(server.warning_codes("PUT", "/v1/schedules/monthly", &schedule), expected, "{schedule}");
+            schedule["missed"] = json!({"policy": "skip"});
+            assert_eq!(server.warning_codes("PUT", "/v1/schedules/monthly", &schedule), "", "{schedule}");
+        }
+    }
+}
