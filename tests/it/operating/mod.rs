@@ -6,6 +6,7 @@ mod dashboards;
 mod idle;
 mod incidents;
 mod index_page;
+mod missed;
 mod missing_key;
 mod rollout;
 mod store_calls;
