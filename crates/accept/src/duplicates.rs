@@ -15,6 +15,7 @@ use super::response::{AcceptOutcome, Receipt, Remembered};
 use super::{Candidate, IntakeService};
 
 /// What the store holds for a notification id.
+#[expect(clippy::large_enum_variant, reason = "`Created` is the usual case, so a box would cost every send")]
 pub(super) enum StoredIntent {
     /// The current call has just stored the intent.
     Created(IntentSummary),

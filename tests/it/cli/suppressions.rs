@@ -101,7 +101,8 @@ fn an_import_reports_errors_by_line_and_is_idempotent() {
         (3, "65 rows: 64 suppressed, 0 already suppressed, 1 invalid\n"),
         "{output:?}"
     );
-    let stderr_lines: Vec<&str> = output.stderr.lines().collect();
+    let mut stderr_lines: Vec<&str> = output.stderr.lines().collect();
+    assert!(stderr_lines.remove(0).ends_with("(suppression_blocks_required)"), "{output:?}");
     assert_eq!(stderr_lines.len(), 2, "{output:?}");
     assert_eq!(stderr_lines[0], "warning: line 5: kind is not a known kind, so the default was used");
     assert!(stderr_lines[1].starts_with("line 3: address must be an email address such as"), "{output:?}");
@@ -177,7 +178,7 @@ fn a_later_row_disambiguates_the_date_format() {
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
     let file = "email,until\nmia@example.org,03/04/2098\nole@example.org,25/04/2098\n";
     std::fs::write(dir.join("list.csv"), file).unwrap();
-    let output = run_suppressions(dir, &["import", "list.csv"]);
+    let output = run_suppressions(dir, &["import", "list.csv", "--kind", "manual"]);
     assert_eq!((output.code, output.stderr.as_str()), (0, ""), "{output:?}");
     assert_eq!(fetch_suppressions(dir, &["check", "mia@example.org"])[0]["until"], "2098-04-03T23:59:59.000Z");
 }

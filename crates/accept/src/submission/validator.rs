@@ -73,8 +73,7 @@ async fn validate<'a>(
     let ParsedRecipient { to, locale, time_zone } = parsed_to;
     let names_recipient = to.recipient.is_some();
     let (source, (cc, bcc)) = validator.read_source(locale.as_deref(), is_digest_class);
-    let mut to = push::with_selected_devices(Destinations { cc, bcc, ..to });
-    drop_copies_to_recipient(&mut to);
+    let mut to = without_copies_to_recipient(push::with_selected_devices(Destinations { cc, bcc, ..to }));
     let escalation = validator.resolve_escalation(class);
     let selection = validator.select_channels(class, escalation.as_ref(), &mut to).await;
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
@@ -123,12 +122,13 @@ async fn validate<'a>(
 
 /// Drops a Cc or Bcc that is the recipient's own address. The caller may not know that address, and the email arrives
 /// there anyway.
-fn drop_copies_to_recipient(to: &mut Destinations) {
-    let Some(recipient) = to.email.as_ref().filter(|_| !to.cc.is_empty() || !to.bcc.is_empty()) else { return };
+fn without_copies_to_recipient(mut to: Destinations) -> Destinations {
+    let Some(recipient) = to.email.as_ref().filter(|_| !to.cc.is_empty() || !to.bcc.is_empty()) else { return to };
     let own_address = address::normalize(ChannelKind::Email, &recipient.email.0);
     for copies in [&mut to.cc, &mut to.bcc] {
         copies.retain(|copy| address::normalize(ChannelKind::Email, &copy.email.0) != own_address);
     }
+    to
 }
 
 fn read_request<'a>(
