@@ -28,6 +28,7 @@ def comment_changed(belfry: Belfry, comment: Comment) -> None:
         f"{cancel_key}/{comment.change_id}",
         to={"topics": [f"doc-{comment.document_id}"], "recipients": comment.mentioned_ids},
         actor=comment.author_id,
+        group=f"doc-{comment.document_id}",
         reference=cancel_key,
         cancel_key=cancel_key,
         replace=True,

@@ -22,6 +22,7 @@ export async function commentChanged(belfry: Belfry, comment: Comment): Promise<
   await belfry.trigger("comment", `${cancelKey}/${comment.changeId}`, {
     to: { topics: [`doc-${comment.documentId}`], recipients: comment.mentionedIds },
     actor: comment.authorId,
+    group: `doc-${comment.documentId}`,
     reference: cancelKey,
     cancel_key: cancelKey,
     replace: true,

@@ -78,6 +78,13 @@ class Comments(NotificationTest):
         comment_changed(belfry, DELETED)
         self.assert_nothing_is_left()
 
+    def test_someone_who_loses_access_gets_no_email(self) -> None:
+        watch_and_change(belfry, POSTED)
+        settle()
+        body = {"filter": {"recipient": "ann", "group": "doc-7"}, "runs": True, "why": "access removed"}
+        belfry.http.post("/v1/cancellations", json=body).raise_for_status()
+        self.assertEqual(waiting("comment"), ["cat at unread, version 1"])
+
     def test_a_belfry_outage_loses_and_doubles_nothing(self) -> None:
         through_belfry_outage(watch_and_change, POSTED)
         self.assert_notified_of(POSTED)

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "node:test";
-import type { Belfry } from "belfry-client";
+import { type Belfry, unwrap } from "belfry-client";
 import { type Comment, commentChanged } from "../comments.js";
 import {
   belfry,
@@ -90,6 +90,14 @@ describe("comments", () => {
     assert.deepEqual(await inbox("ann"), ["Bob mentioned you in Budget | Is travel included?"]);
     await commentChanged(belfry, DELETED);
     await assertNothingIsLeft();
+  });
+
+  test("someone who loses access gets no email", async () => {
+    await watchAndChange(belfry, POSTED);
+    await settle();
+    const body = { filter: { recipient: "ann", group: "doc-7" }, runs: true, why: "access removed" };
+    unwrap(await belfry.api.POST("/v1/cancellations", { body }));
+    assert.deepEqual(await waiting("comment"), ["cat at unread, version 1"]);
   });
 
   test("a Belfry outage loses and doubles nothing", async () => {
