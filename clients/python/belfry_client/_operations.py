@@ -142,9 +142,10 @@ def triggers(workflow: str, *, cancel_key: str | None = None) -> Listing[models.
     return Listing(url, models.TriggerReceipt.from_dict, json_body({"cancel_key": cancel_key}))
 
 
-def runs(trigger_id: str) -> Listing[models.WorkflowRun]:
-    """A trigger's runs."""
-    return Listing(path("/v1/triggers/{trigger_id}/runs", trigger_id=trigger_id), models.WorkflowRun.from_dict)
+def runs(trigger_id: str, *, reached: bool | None = None) -> Listing[models.WorkflowRun]:
+    """A trigger's runs. With `reached=False`, those of the people whom it has not reached, each with `unreached`."""
+    url = path("/v1/triggers/{trigger_id}/runs", trigger_id=trigger_id)
+    return Listing(url, models.WorkflowRun.from_dict, json_body({"reached": reached}))
 
 
 def read_run(id: str) -> Call[models.WorkflowRun]:

@@ -11,6 +11,7 @@ from uuid import uuid4
 
 import httpx
 
+from ._warnings import log_warnings
 from .errors import NoAnswer, NotFollowed, Refused
 
 MOST_HOPS = 3
@@ -140,6 +141,7 @@ class Transport(httpx.BaseTransport):
         while True:
             try:
                 response = self.inner.handle_request(course.request())
+                log_warnings(response.headers)
                 # Read here, so that an answer that is cut half way is tried again like one that never came.
                 if not _is_stream(response):
                     response.read()
@@ -164,6 +166,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         while True:
             try:
                 response = await self.inner.handle_async_request(course.request())
+                log_warnings(response.headers)
                 if not _is_stream(response):
                     await response.aread()
             except httpx.RequestError as cause:

@@ -38,6 +38,18 @@ class HelperTests:
         transport = httpx.MockTransport(respond)
         return self.connect("https://eu.example", "key", retry=Retry(base=0.001), transport=transport), requests
 
+    def test_each_warning_code_is_logged_once(self):
+        prefix = type(self).__name__.lower()
+        lines = [rf'{prefix}_a; message="One, x; message=\"two\" \\"', f'{prefix}_b;message="100%s"']
+        headers = [("Belfry-Warning", line) for line in [*lines, "not a warning"]]
+        transport = httpx.MockTransport(lambda _: httpx.Response(202, json=TAKEN, headers=headers))
+        with self.assertLogs("belfry_client") as logs:
+            for key in ("first", "second"):
+                belfry = self.connect("https://eu.example", "key", transport=transport)
+                self.result(belfry.send(key, class_="receipt", to={"email": self.email}, template="welcome"))
+        expected = [f'Belfry warning {prefix}_a: One, x; message="two" \\', f"Belfry warning {prefix}_b: 100%s"]
+        self.assertEqual([record.getMessage() for record in logs.records], expected)
+
     def test_keyword_arguments_and_a_dictionary_make_the_same_request(self):
         belfry, result, later = self.belfry, self.result, datetime.now(UTC) + timedelta(hours=1)
         shared = {"to": {"email": self.email}, "content": {"subject": "Hi", "text": "Hi"}, "reference": self.name}

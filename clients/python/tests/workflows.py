@@ -42,6 +42,17 @@ class WorkflowTests:
         (run,) = result(belfry.runs(triggered.id))
         self.assertEqual([step.outcome for step in run.steps[:2]], ["matched", "branched"])
 
+    def test_the_people_whom_a_trigger_has_not_reached_are_listed(self):
+        belfry = self.new_tenant()
+        result = self.result
+        result(belfry.http.put("/v1/workflows/activation", json=DEFINITION)).raise_for_status()
+        triggered = result(belfry.trigger("activation", "signup", to={"recipients": ["mia"]}))
+        while result(belfry.read_trigger(triggered.id)).state == "fanning_out":
+            pass
+        (run,) = result(belfry.runs(triggered.id, reached=False))
+        self.assertEqual((run.recipient, run.unreached.kind), ("mia", "pending"))
+        self.assertEqual(result(belfry.runs(triggered.id, reached=True)), [])
+
     def test_the_highest_sequence_wins_in_any_order(self):
         belfry = self.new_tenant()
         result = self.result

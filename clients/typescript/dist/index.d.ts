@@ -93,8 +93,10 @@ export declare class Belfry extends CatalogMethods {
     triggers(workflow: string, { cancelKey, signal }?: CallOptions & {
         cancelKey?: string;
     }): AsyncGenerator<Schemas["TriggerList"]["data"][number]>;
-    /** A trigger's runs. */
-    runs(id: string, { signal }?: CallOptions): AsyncGenerator<WorkflowRun>;
+    /** A trigger's runs. With `reached: false`, those of the people whom it has not reached, each with `unreached`. */
+    runs(id: string, { reached, signal }?: CallOptions & {
+        reached?: boolean;
+    }): AsyncGenerator<WorkflowRun>;
     readRun(id: string, { signal }?: CallOptions): Promise<WorkflowRun>;
     /** Deletes the messages, idempotency keys and recipients of the `test` environment. Needs a key of that environment. */
     resetTestEnvironment(options?: ActionOptions): Promise<void>;

@@ -186,9 +186,9 @@ export class Belfry extends CatalogMethods {
             return unwrap(await this.api.GET("/v1/workflows/{name}/triggers", { params, signal }));
         });
     }
-    /** A trigger's runs. */
-    runs(id, { signal } = {}) {
-        return paginate(async (cursor) => unwrap(await this.api.GET("/v1/triggers/{id}/runs", { params: { path: { id }, query: { cursor } }, signal })));
+    /** A trigger's runs. With `reached: false`, those of the people whom it has not reached, each with `unreached`. */
+    runs(id, { reached, signal } = {}) {
+        return paginate(async (cursor) => unwrap(await this.api.GET("/v1/triggers/{id}/runs", { params: { path: { id }, query: { reached, cursor } }, signal })));
     }
     async readRun(id, { signal } = {}) {
         return unwrap(await this.api.GET("/v1/runs/{id}", { params: { path: { id } }, signal }));

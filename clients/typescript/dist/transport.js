@@ -1,6 +1,7 @@
 // One call: sent, sent again, sent on to its region. Every generated call goes through here.
 import { retryKey } from "./calls.js";
 import { NoAnswer, NotFollowed, Refused } from "./errors.js";
+import { logWarnings } from "./warnings.js";
 const MOST_HOPS = 3;
 const RETRY = { attempts: 6, baseMs: 250, capMs: 10_000, longestWaitMs: 60_000 };
 /** POSTs that are retried even if the caller gives no key. */
@@ -96,6 +97,7 @@ export class Transport {
         const signal = AbortSignal.any([asked.signal, late.signal]);
         try {
             let response = await this.#fetch(new Request(home + path, { method: asked.method, headers, body, signal, redirect: "manual" }));
+            logWarnings(response.headers);
             if (response.body && !response.headers.get("content-type")?.startsWith("text/event-stream")) {
                 // Read here, so that an answer that is cut half way is tried again like one that never came.
                 const { status, statusText } = response;

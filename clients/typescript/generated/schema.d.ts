@@ -402,7 +402,8 @@ export interface paths {
          *     If the body is a JSON object with `recipients`, the audience is the recipients that are stored at the time of the
          *     request, each with its name as the row id. Recipients stored later are not included.
          *     `recipients.if` narrows them with a condition, and the broadcast's `selecting` shows the progress meanwhile.
-         *     With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
+         *     With `recipients.topic`, it is those who subscribe to the topic at that time. Those who have muted it are left out,
+         *     unless the class is required.
          *
          *     The same file may be uploaded again, even after some of its rows were sent: rows are recognised by their ids. Once
          *     the class's deduplication window has passed since the first start, an upload gets 409.
@@ -1287,6 +1288,27 @@ export interface paths {
          *     time of the first revocation.
          */
         delete: operations["revoke_key"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/missed": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Count missed messages
+         * @description Counts the messages in required classes that did not reach their people, for the key's tenant and environment in
+         *     this region. A miss usually appears within three seconds.
+         */
+        get: operations["missed"];
+        put?: never;
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -2823,8 +2845,8 @@ export interface paths {
         put?: never;
         /**
          * Notify a topic's subscribers
-         * @description Sends one notification to each subscriber, except `actor`, `exclude` and those who have muted the topic. This is a
-         *     trigger with a single `send` step, and is deduplicated and read like any other.
+         * @description Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is required, those who
+         *     have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like any other.
          */
         post: operations["notify_topic"];
         delete?: never;
@@ -3775,7 +3797,8 @@ export interface components {
              */
             if?: string;
             /**
-             * @description Selects this topic's subscribers, except those who have muted it. Cannot be combined with the other fields.
+             * @description Selects this topic's subscribers. Those who have muted it are left out, unless the class is required. Cannot be
+             *     combined with the other fields.
              *     The broadcast takes the topic's brand.
              */
             topic?: string;
@@ -5069,6 +5092,35 @@ export interface components {
              */
             time_out_after_accept: number;
         };
+        /** @description The misses that have one class, cause and state. */
+        MissedGroup: {
+            /** @description A stable identifier, such as `no_address` or `run_failed`. */
+            cause: string;
+            class: string;
+            /**
+             * Format: int64
+             * @description Includes messages that were sent later, as by a redrive.
+             */
+            count: number;
+            /** @description The cause, for people. The wording may change. */
+            description: string;
+            /** Format: date-time */
+            last_at: string;
+            /** @description The notification, trigger or broadcast of the latest miss. Absent for schedules and events. */
+            last_id?: string;
+            /** @description For deliveries, the state in which they ended. */
+            state?: string;
+        };
+        /** @description The messages in required classes that were missed in a time range. */
+        MissedMessages: {
+            /** @description In descending order of `count`. */
+            data: components["schemas"]["MissedGroup"][];
+            /**
+             * Format: date-time
+             * @description The start of the range.
+             */
+            from: string;
+        };
         /**
          * @description `skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again.
          * @enum {string}
@@ -5193,7 +5245,7 @@ export interface components {
             brand?: string;
             /**
              * @description Channels to try in order; each is used only if the earlier ones failed. Defaults to the channels of the class
-             *     `code`.
+             *     `code`, starting with those that have an address in `to`. To verify an address, name only its channel.
              */
             channels?: components["schemas"]["CodeChannel"][];
             data?: Record<string, any>;
@@ -7494,6 +7546,15 @@ export interface components {
             /** @description The workflow's name, or `@topic` for a topic notification. */
             workflow: string;
         };
+        /** @description Why a trigger has not reached a person. */
+        Unreached: {
+            /** @description For `missed`, a stable identifier such as `no_address` or `suppressed`. */
+            cause?: string;
+            /** @description `pending` while a message can still be sent, and then `unknown`, `missed` or `not_wanted`. */
+            kind: string;
+            /** @description What happened on each channel, for people. The wording may change. */
+            reason: string;
+        };
         Unread: {
             unread: number;
         };
@@ -7777,6 +7838,8 @@ export interface components {
             steps: components["schemas"]["RunStep"][];
             /** @description The trigger that started it. For a run that continues a batch, the trigger of the last item. */
             trigger: string;
+            /** @description Only in a trigger's list with `reached=false`. */
+            unreached?: components["schemas"]["Unreached"];
             /** @description The version of the workflow that the run started with. */
             version: string;
             /**
@@ -8458,6 +8521,8 @@ export interface components {
     parameters: never;
     requestBodies: never;
     headers: {
+        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `content_not_rendered`, `code_may_use_stored_address`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, and more may be added. */
+        "Belfry-Warning": string;
         /** @description The API key's remaining allowance on this node. Present if rate limiting is configured and the request was counted or exceeded the limit. */
         RateLimit: string;
         /** @description The API key's rate limit. Present whenever `RateLimit` is. */
@@ -8537,6 +8602,7 @@ export interface operations {
             /** @description All notifications are stored durably, by this request or an earlier one. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8593,6 +8659,7 @@ export interface operations {
             /** @description All notifications are stored durably, by this request or an earlier one. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8726,6 +8793,7 @@ export interface operations {
             /** @description A page that shows the current subscription status. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     [name: string]: unknown;
                 };
                 content: {
@@ -8846,6 +8914,7 @@ export interface operations {
             /** @description The preferences page, showing the settings now in effect. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     [name: string]: unknown;
                 };
                 content: {
@@ -8913,6 +8982,7 @@ export interface operations {
             /** @description All notifications are stored durably, by this request or an earlier one. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8958,6 +9028,7 @@ export interface operations {
             /** @description All notifications are stored durably, by this request or an earlier one. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9077,6 +9148,7 @@ export interface operations {
             /** @description The brand was replaced. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9090,6 +9162,7 @@ export interface operations {
             /** @description The brand was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9210,6 +9283,7 @@ export interface operations {
             /** @description The connection. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9292,6 +9366,7 @@ export interface operations {
             /** @description The URL to open. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9412,6 +9487,7 @@ export interface operations {
             /** @description The broadcast was already created by an earlier request. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9423,6 +9499,7 @@ export interface operations {
             /** @description The broadcast was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9498,6 +9575,7 @@ export interface operations {
             /** @description The broadcast's state after the action. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9563,6 +9641,7 @@ export interface operations {
             /** @description The upload is now the broadcast's audience. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9606,6 +9685,7 @@ export interface operations {
             /** @description The broadcast's state after the action. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9650,6 +9730,7 @@ export interface operations {
             /** @description The preview of one page of rows. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9693,6 +9774,7 @@ export interface operations {
             /** @description The broadcast's state after the action. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9735,6 +9817,7 @@ export interface operations {
             /** @description The broadcast's state after the action. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9778,6 +9861,7 @@ export interface operations {
             /** @description What was cancelled or, with `dry_run`, what would be cancelled. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9896,6 +9980,7 @@ export interface operations {
             /** @description The category was replaced. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -9909,6 +9994,7 @@ export interface operations {
             /** @description The category was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10004,6 +10090,7 @@ export interface operations {
             /** @description The code's notification is stored durably, by this request or an earlier one. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10056,6 +10143,7 @@ export interface operations {
             /** @description The result of the check. `valid` indicates whether the code was accepted. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10095,6 +10183,7 @@ export interface operations {
             /** @description The recipient's current login code status. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10137,6 +10226,7 @@ export interface operations {
             /** @description The recipient can request a code again. */
             204: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10334,6 +10424,7 @@ export interface operations {
             /** @description The delivery was requeued. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if this is a duplicate request. The body shows the delivery's current state. */
                     "Idempotency-Replayed"?: string | null;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10386,6 +10477,7 @@ export interface operations {
             /** @description The delivery was resolved as requested. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if this is a duplicate request. The body shows the delivery's current state. */
                     "Idempotency-Replayed"?: string | null;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10432,6 +10524,7 @@ export interface operations {
             /** @description The report was recorded. */
             204: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     [name: string]: unknown;
                 };
                 content?: never;
@@ -10474,6 +10567,7 @@ export interface operations {
             /** @description The new send is queued. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if this is a duplicate request. The body shows the delivery's current state. */
                     "Idempotency-Replayed"?: string | null;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10631,6 +10725,7 @@ export interface operations {
             /** @description The endpoint was updated. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10644,6 +10739,7 @@ export interface operations {
             /** @description The endpoint was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10726,6 +10822,7 @@ export interface operations {
             /** @description The endpoint's current status. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10768,6 +10865,7 @@ export interface operations {
             /** @description The endpoint's current status. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -10817,6 +10915,7 @@ export interface operations {
             /** @description The replay's progress. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10866,6 +10965,7 @@ export interface operations {
             /** @description The endpoint, with its newest key. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10988,6 +11088,7 @@ export interface operations {
             /** @description The erasure's progress. Repeat the request until `done` is true. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -11029,6 +11130,7 @@ export interface operations {
             /** @description A page of the person's data. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11209,6 +11311,7 @@ export interface operations {
             /** @description The action has the requested state. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -11304,6 +11407,7 @@ export interface operations {
             /** @description The messages are deleted. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11351,6 +11455,7 @@ export interface operations {
             /** @description The request is stored. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -11400,6 +11505,7 @@ export interface operations {
             /** @description The messages are snoozed. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -11449,6 +11555,7 @@ export interface operations {
             /** @description The messages now have the requested state. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -11543,6 +11650,7 @@ export interface operations {
             /** @description The inbox token. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11623,6 +11731,7 @@ export interface operations {
             /** @description The API key was created and can be used immediately. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -11677,6 +11786,40 @@ export interface operations {
             401: components["responses"]["unauthenticated"];
             403: components["responses"]["forbidden.metered"];
             404: components["responses"]["not_found.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            415: components["responses"]["unsupported_encoding.metered"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable.metered"];
+        };
+    };
+    missed: {
+        parameters: {
+            query?: {
+                /** @description `24h` by default. */
+                range?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The counts. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MissedMessages"];
+                };
+            };
+            400: components["responses"]["bad_parameter.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             415: components["responses"]["unsupported_encoding.metered"];
@@ -11775,6 +11918,7 @@ export interface operations {
             /** @description Stored durably, by this request or an earlier one. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if this is a duplicate request. */
                     "Idempotency-Replayed"?: string | null;
                     /** @description The URL of the notification. */
@@ -11850,6 +11994,7 @@ export interface operations {
             /** @description The result of each item, in request order. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11894,6 +12039,7 @@ export interface operations {
             /** @description A page of matching notifications. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11976,6 +12122,7 @@ export interface operations {
             /** @description The deliveries, grouped into cancelled, in flight and already ended. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12135,6 +12282,7 @@ export interface operations {
             /** @description The number of upcoming calls that each simulated failure will affect. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12210,6 +12358,7 @@ export interface operations {
             /** @description The pause already existed and was updated. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12223,6 +12372,7 @@ export interface operations {
             /** @description The pause was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12349,6 +12499,7 @@ export interface operations {
             /** @description The preferences were replaced. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12362,6 +12513,7 @@ export interface operations {
             /** @description The preferences were created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12499,6 +12651,7 @@ export interface operations {
             /** @description The link to the preferences page. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12546,6 +12699,7 @@ export interface operations {
             /** @description The new preferences. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12591,6 +12745,7 @@ export interface operations {
             /** @description What was copied, or would be. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12632,6 +12787,7 @@ export interface operations {
             /** @description What would be copied. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12702,6 +12858,7 @@ export interface operations {
             /** @description Same as 204. Returned to email providers and Meta, which may treat only 200 as success. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     [name: string]: unknown;
                 };
                 content?: never;
@@ -12709,6 +12866,7 @@ export interface operations {
             /** @description The callback was recorded, or contained nothing to store. */
             204: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     [name: string]: unknown;
                 };
                 content?: never;
@@ -12781,6 +12939,7 @@ export interface operations {
             /** @description The changes were stored. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12875,6 +13034,7 @@ export interface operations {
             /** @description The recipient was updated. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -12888,6 +13048,7 @@ export interface operations {
             /** @description The recipient was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13113,6 +13274,7 @@ export interface operations {
             /** @description The destination was replaced. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13126,6 +13288,7 @@ export interface operations {
             /** @description The destination was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13253,6 +13416,7 @@ export interface operations {
             /** @description The existing device was registered again. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13266,6 +13430,7 @@ export interface operations {
             /** @description A new device was registered. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13467,6 +13632,7 @@ export interface operations {
             /** @description The URL to open. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13566,6 +13732,7 @@ export interface operations {
             /** @description The recipient token. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13693,6 +13860,7 @@ export interface operations {
             /** @description The topic is muted. */
             204: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13811,6 +13979,7 @@ export interface operations {
             /** @description The redrive's current state. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13882,6 +14051,7 @@ export interface operations {
             /** @description The redrive's current state. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13917,6 +14087,7 @@ export interface operations {
             /** @description The redrive's current state. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13952,6 +14123,7 @@ export interface operations {
             /** @description The redrive's current state. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14023,6 +14195,7 @@ export interface operations {
             /** @description The result of the cancellation. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14062,6 +14235,7 @@ export interface operations {
             /** @description No deliveries are held any longer. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if nothing was held. */
                     "Idempotency-Replayed"?: string | null;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14139,6 +14313,7 @@ export interface operations {
             /** @description The run is discarded. */
             204: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14176,6 +14351,7 @@ export interface operations {
             /** @description The run goes on. */
             204: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14296,6 +14472,7 @@ export interface operations {
             /** @description The existing schedule was replaced or is unchanged. For a dry run, the schedule that would be stored. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14309,6 +14486,7 @@ export interface operations {
             /** @description The schedule was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14391,6 +14569,7 @@ export interface operations {
             /** @description The schedule is paused. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14433,6 +14612,7 @@ export interface operations {
             /** @description The schedule is no longer paused. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14503,6 +14683,7 @@ export interface operations {
             /** @description The result, also if sending failed. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14537,6 +14718,7 @@ export interface operations {
             /** @description The result, also if the check failed. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14581,6 +14763,7 @@ export interface operations {
             /** @description The message was accepted. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14619,6 +14802,7 @@ export interface operations {
             /** @description The result, also if a lookup failed. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14718,6 +14902,7 @@ export interface operations {
             /** @description The stored entry was replaced. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14731,6 +14916,7 @@ export interface operations {
             /** @description The entry was stored. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14852,6 +15038,7 @@ export interface operations {
             /** @description The source's current state. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14892,6 +15079,7 @@ export interface operations {
             /** @description The source's current state. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -14931,6 +15119,7 @@ export interface operations {
             /** @description The counts of this call. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14966,6 +15155,7 @@ export interface operations {
             /** @description The store has the newest format. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15041,6 +15231,7 @@ export interface operations {
             /** @description The suppression already existed and was updated. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -15054,6 +15245,7 @@ export interface operations {
             /** @description The suppression was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -15096,6 +15288,7 @@ export interface operations {
             /** @description The address's active suppressions. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15253,6 +15446,7 @@ export interface operations {
             /** @description The version is stored. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -15338,6 +15532,7 @@ export interface operations {
             /** @description Each channel's message or error. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15383,6 +15578,7 @@ export interface operations {
             /** @description The version is live. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -15433,6 +15629,7 @@ export interface operations {
             /** @description The email was accepted. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15506,6 +15703,7 @@ export interface operations {
             /** @description The environment is empty on every node. */
             204: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -15627,6 +15825,7 @@ export interface operations {
             /** @description The topic. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -15733,6 +15932,7 @@ export interface operations {
             /** @description Stored by this request or an earlier one. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if this is a duplicate request. */
                     "Idempotency-Replayed"?: string | null;
                     /** @description The URL of the trigger. */
@@ -15835,6 +16035,7 @@ export interface operations {
             /** @description The changes were stored. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -15940,6 +16141,11 @@ export interface operations {
                 limit?: number;
                 /** @description The IANA time zone of the times in each step's `sentence`. Defaults to UTC. */
                 time_zone?: string;
+                /**
+                 * @description With `false`, lists one run for each person whom the trigger has reached on no channel, with the reason in
+                 *     `unreached`. With `true`, lists the others. A page may be empty and still have a `next_cursor`.
+                 */
+                reached?: boolean;
             };
             header?: never;
             path: {
@@ -15992,6 +16198,7 @@ export interface operations {
             /** @description The withdrawal is stored. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -16145,6 +16352,7 @@ export interface operations {
             /** @description Replaced or unchanged, or a dry run. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -16158,6 +16366,7 @@ export interface operations {
             /** @description The workflow was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -16244,6 +16453,7 @@ export interface operations {
             /** @description The cancellation is stored. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -16329,6 +16539,7 @@ export interface operations {
             /** @description The draft. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -16421,6 +16632,7 @@ export interface operations {
             /** @description Stored by this request or an earlier one. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if this is a duplicate request. */
                     "Idempotency-Replayed"?: string | null;
                     RateLimit: components["headers"]["RateLimit"];
@@ -16469,6 +16681,7 @@ export interface operations {
             /** @description The messages and runs. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -16514,6 +16727,7 @@ export interface operations {
             /** @description The live workflow. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -16599,6 +16813,7 @@ export interface operations {
             /** @description The trigger was accepted. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -16667,6 +16882,7 @@ export interface operations {
             /** @description Stored by this request or an earlier one. */
             202: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` if this is a duplicate request. */
                     "Idempotency-Replayed"?: string | null;
                     /** @description The URL of the trigger. */

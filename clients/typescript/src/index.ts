@@ -257,10 +257,10 @@ export class Belfry extends CatalogMethods {
     });
   }
 
-  /** A trigger's runs. */
-  runs(id: string, { signal }: CallOptions = {}): AsyncGenerator<WorkflowRun> {
+  /** A trigger's runs. With `reached: false`, those of the people whom it has not reached, each with `unreached`. */
+  runs(id: string, { reached, signal }: CallOptions & { reached?: boolean } = {}): AsyncGenerator<WorkflowRun> {
     return paginate(async (cursor) =>
-      unwrap(await this.api.GET("/v1/triggers/{id}/runs", { params: { path: { id }, query: { cursor } }, signal })),
+      unwrap(await this.api.GET("/v1/triggers/{id}/runs", { params: { path: { id }, query: { reached, cursor } }, signal })),
     );
   }
 

@@ -2,6 +2,7 @@
 
 import { retryKey } from "./calls.js";
 import { NoAnswer, NotFollowed, Refused } from "./errors.js";
+import { logWarnings } from "./warnings.js";
 
 /** Waits double from `baseMs` to `capMs`, with full jitter, and are added to what `Retry-After` asks for. */
 export interface Retry {
@@ -119,6 +120,7 @@ export class Transport {
     const signal = AbortSignal.any([asked.signal, late.signal]);
     try {
       let response = await this.#fetch(new Request(home + path, { method: asked.method, headers, body, signal, redirect: "manual" }));
+      logWarnings(response.headers);
       if (response.body && !response.headers.get("content-type")?.startsWith("text/event-stream")) {
         // Read here, so that an answer that is cut half way is tried again like one that never came.
         const { status, statusText } = response;

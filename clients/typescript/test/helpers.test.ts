@@ -27,6 +27,20 @@ test("a brand applies to a notification, a batch item and a code, and is checked
   await assert.rejects(belfry.trigger("reminder", "unknown-trigger", { ...trigger, brand: "missing" }), /\/brand/);
 });
 
+test("each warning code is logged once", async (context) => {
+  const warn = context.mock.method(console, "warn", () => undefined);
+  const lines = [String.raw`code_a; message="One, x; message=\"two\" \\"`, 'code_b;message="Three."', "not a warning"];
+  const headers = lines.map((line): [string, string] => ["Belfry-Warning", line]);
+  const fetch = async () => Response.json({ id: "ntf_1", state: "queued" }, { status: 202, headers });
+  for (const key of ["first", "second"]) {
+    await new Belfry({ url, apiKey: "key", fetch }).send(key, { class: "receipt", to: { recipient: "ann" }, template: "welcome" });
+  }
+  assert.deepEqual(
+    warn.mock.calls.map((call) => call.arguments),
+    [['Belfry warning code_a: One, x; message="two" \\'], ["Belfry warning code_b: Three."]],
+  );
+});
+
 test("a code is sent once and is valid once", async () => {
   const holder = { recipient: "cody", purpose: "login" };
   const request = { ...holder, to: { email: "cody@example.com" } };

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { Belfry, unwrap } from "belfry-client";
 
-import { belfry as operator, url } from "./server.js";
+import { belfry as operator, collect, url } from "./server.js";
 
 const params = { path: { name: "activation" } };
 const definition = {
@@ -41,6 +41,16 @@ test("an event whose response is lost is retried under its key, and wakes the ru
   const sent = await belfry.sendWorkflowEvent("activation", "activated", { event: "activated", recipient: "mia" });
   assert.deepEqual([sent.triggers, sent.replayed], [1, true]);
   assert.equal((await belfry.mailbox("mia@example.com").next(60_000)).channel, "email");
+});
+
+test("the people whom a trigger has not reached are listed", async () => {
+  const belfry = new Belfry({ url, apiKey: await newKey("unreached") });
+  unwrap(await belfry.api.PUT("/v1/workflows/{name}", { params, body: definition }));
+  const { id } = await belfry.trigger("activation", "signup", { to: { recipients: ["mia"] } });
+  while ((await belfry.readTrigger(id)).state === "fanning_out");
+  const [run] = await collect(belfry.runs(id, { reached: false }));
+  assert.deepEqual([run?.recipient, run?.unreached?.kind], ["mia", "pending"]);
+  assert.deepEqual(await collect(belfry.runs(id, { reached: true })), []);
 });
 
 test("a draft is played and published, and its figures are read", async () => {

@@ -156,6 +156,8 @@ from .message_type_5 import MessageType5
 from .message_type_5_kind import MessageType5Kind
 from .misbehave import Misbehave
 from .misbehaving import Misbehaving
+from .missed_group import MissedGroup
+from .missed_messages import MissedMessages
 from .missed_runs import MissedRuns
 from .new_batch import NewBatch
 from .new_brand import NewBrand
@@ -372,6 +374,7 @@ from .trigger_metadata import TriggerMetadata
 from .trigger_receipt import TriggerReceipt
 from .trigger_receipt_invalid_profiles import TriggerReceiptInvalidProfiles
 from .trigger_runs import TriggerRuns
+from .unreached import Unreached
 from .unread import Unread
 from .withdrawal import Withdrawal
 from .workflow_arm import WorkflowArm
@@ -562,6 +565,8 @@ __all__ = (
     "MessageType5Kind",
     "Misbehave",
     "Misbehaving",
+    "MissedGroup",
+    "MissedMessages",
     "MissedRuns",
     "NewBatch",
     "NewBrand",
@@ -778,6 +783,7 @@ __all__ = (
     "TriggerReceipt",
     "TriggerReceiptInvalidProfiles",
     "TriggerRuns",
+    "Unreached",
     "Unread",
     "Withdrawal",
     "WorkflowArm",

@@ -25,8 +25,9 @@ class ChosenRecipients:
             if_ (str | Unset): Selects recipients for whom this condition is true. It is written as in a workflow, and reads
                 `recipient`.
                 It is refused if recipients have one of its attributes only with other case or separators.
-            topic (str | Unset): Selects this topic's subscribers, except those who have muted it. Cannot be combined with
-                the other fields.
+            topic (str | Unset): Selects this topic's subscribers. Those who have muted it are left out, unless the class is
+                required. Cannot be
+                combined with the other fields.
                 The broadcast takes the topic's brand.
     """
 

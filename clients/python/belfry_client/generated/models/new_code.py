@@ -25,7 +25,7 @@ class NewCode:
         brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
         channels (list[CodeChannel] | Unset): Channels to try in order; each is used only if the earlier ones failed.
             Defaults to the channels of the class
-            `code`.
+            `code`, starting with those that have an address in `to`. To verify an address, name only its channel.
         data (NewCodeData | Unset):
         reference (str | Unset):
         template (str | Unset): Defaults to `login_code`. The template receives `code` and `valid_until` in addition to

@@ -12,6 +12,7 @@ from ..types import UNSET, Unset
 if TYPE_CHECKING:
     from ..models.run_failure import RunFailure
     from ..models.run_step import RunStep
+    from ..models.unreached import Unreached
 
 
 T = TypeVar("T", bound="WorkflowRun")
@@ -40,6 +41,7 @@ class WorkflowRun:
         ended_at (datetime.datetime | Unset):
         error (RunFailure | Unset): Why a run failed.
         merged_into (str | Unset): For a merged run, the run that continues its batch.
+        unreached (Unreached | Unset): Why a trigger has not reached a person.
         waiting_until (datetime.datetime | Unset): When its delay or wait ends, or its batch closes at the latest.
             Absent until a wait's message has left.
     """
@@ -60,6 +62,7 @@ class WorkflowRun:
     merged_into: str | Unset = UNSET
     waiting_until: datetime.datetime | Unset = UNSET
     continued_in: list[str] | Unset = UNSET
+    unreached: Unreached | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -102,6 +105,10 @@ class WorkflowRun:
 
         merged_into = self.merged_into
 
+        unreached: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.unreached, Unset):
+            unreached = self.unreached.to_dict()
+
         waiting_until: str | Unset = UNSET
         if not isinstance(self.waiting_until, Unset):
             waiting_until = self.waiting_until.isoformat()
@@ -132,6 +139,8 @@ class WorkflowRun:
             field_dict["error"] = error
         if merged_into is not UNSET:
             field_dict["merged_into"] = merged_into
+        if unreached is not UNSET:
+            field_dict["unreached"] = unreached
         if waiting_until is not UNSET:
             field_dict["waiting_until"] = waiting_until
 
@@ -141,6 +150,7 @@ class WorkflowRun:
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.run_failure import RunFailure  # noqa: PLC0415
         from ..models.run_step import RunStep  # noqa: PLC0415
+        from ..models.unreached import Unreached  # noqa: PLC0415
 
         d = dict(src_dict)
         id = d.pop("id")
@@ -188,6 +198,13 @@ class WorkflowRun:
 
         merged_into = d.pop("merged_into", UNSET)
 
+        _unreached = d.pop("unreached", UNSET)
+        unreached: Unreached | Unset
+        if isinstance(_unreached, Unset):
+            unreached = UNSET
+        else:
+            unreached = Unreached.from_dict(_unreached)
+
         _waiting_until = d.pop("waiting_until", UNSET)
         waiting_until: datetime.datetime | Unset
         if isinstance(_waiting_until, Unset):
@@ -211,6 +228,7 @@ class WorkflowRun:
             ended_at=ended_at,
             error=error,
             merged_into=merged_into,
+            unreached=unreached,
             waiting_until=waiting_until,
         )
 

@@ -190,7 +190,9 @@ def sync_detailed(
     request, each with its name as the row id. Recipients stored later are not included.
     `recipients.if` narrows them with a condition, and the broadcast's `selecting` shows the progress
     meanwhile.
-    With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
+    With `recipients.topic`, it is those who subscribe to the topic at that time. Those who have muted
+    it are left out,
+    unless the class is required.
 
     The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
     their ids. Once
@@ -264,7 +266,9 @@ def sync(
     request, each with its name as the row id. Recipients stored later are not included.
     `recipients.if` narrows them with a condition, and the broadcast's `selecting` shows the progress
     meanwhile.
-    With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
+    With `recipients.topic`, it is those who subscribe to the topic at that time. Those who have muted
+    it are left out,
+    unless the class is required.
 
     The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
     their ids. Once
@@ -333,7 +337,9 @@ async def asyncio_detailed(
     request, each with its name as the row id. Recipients stored later are not included.
     `recipients.if` narrows them with a condition, and the broadcast's `selecting` shows the progress
     meanwhile.
-    With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
+    With `recipients.topic`, it is those who subscribe to the topic at that time. Those who have muted
+    it are left out,
+    unless the class is required.
 
     The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
     their ids. Once
@@ -405,7 +411,9 @@ async def asyncio(
     request, each with its name as the row id. Recipients stored later are not included.
     `recipients.if` narrows them with a condition, and the broadcast's `selecting` shows the progress
     meanwhile.
-    With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
+    With `recipients.topic`, it is those who subscribe to the topic at that time. Those who have muted
+    it are left out,
+    unless the class is required.
 
     The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
     their ids. Once

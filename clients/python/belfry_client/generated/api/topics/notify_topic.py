@@ -145,9 +145,10 @@ def sync_detailed(
 ) -> Response[Problem | TriggerReceipt]:
     """Notify a topic's subscribers
 
-     Sends one notification to each subscriber, except `actor`, `exclude` and those who have muted the
-    topic. This is a
-    trigger with a single `send` step, and is deduplicated and read like any other.
+     Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is
+    required, those who
+    have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
+    any other.
 
     Args:
         topic (str):
@@ -189,9 +190,10 @@ def sync(
 ) -> Problem | TriggerReceipt | None:
     """Notify a topic's subscribers
 
-     Sends one notification to each subscriber, except `actor`, `exclude` and those who have muted the
-    topic. This is a
-    trigger with a single `send` step, and is deduplicated and read like any other.
+     Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is
+    required, those who
+    have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
+    any other.
 
     Args:
         topic (str):
@@ -228,9 +230,10 @@ async def asyncio_detailed(
 ) -> Response[Problem | TriggerReceipt]:
     """Notify a topic's subscribers
 
-     Sends one notification to each subscriber, except `actor`, `exclude` and those who have muted the
-    topic. This is a
-    trigger with a single `send` step, and is deduplicated and read like any other.
+     Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is
+    required, those who
+    have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
+    any other.
 
     Args:
         topic (str):
@@ -270,9 +273,10 @@ async def asyncio(
 ) -> Problem | TriggerReceipt | None:
     """Notify a topic's subscribers
 
-     Sends one notification to each subscriber, except `actor`, `exclude` and those who have muted the
-    topic. This is a
-    trigger with a single `send` step, and is deduplicated and read like any other.
+     Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is
+    required, those who
+    have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
+    any other.
 
     Args:
         topic (str):

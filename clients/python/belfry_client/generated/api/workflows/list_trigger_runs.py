@@ -17,6 +17,7 @@ def _get_kwargs(
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     time_zone: str | Unset = UNSET,
+    reached: bool | Unset = UNSET,
 ) -> dict[str, Any]:
 
     params: dict[str, Any] = {}
@@ -26,6 +27,8 @@ def _get_kwargs(
     params["limit"] = limit
 
     params["time_zone"] = time_zone
+
+    params["reached"] = reached
 
     params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
 
@@ -127,6 +130,7 @@ def sync_detailed(
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     time_zone: str | Unset = UNSET,
+    reached: bool | Unset = UNSET,
 ) -> Response[Problem | WorkflowRunList]:
     """List a trigger's runs
 
@@ -139,6 +143,7 @@ def sync_detailed(
         cursor (str | Unset):
         limit (int | Unset):
         time_zone (str | Unset):
+        reached (bool | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -153,6 +158,7 @@ def sync_detailed(
         cursor=cursor,
         limit=limit,
         time_zone=time_zone,
+        reached=reached,
     )
 
     response = client.get_httpx_client().request(
@@ -169,6 +175,7 @@ def sync(
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     time_zone: str | Unset = UNSET,
+    reached: bool | Unset = UNSET,
 ) -> Problem | WorkflowRunList | None:
     """List a trigger's runs
 
@@ -181,6 +188,7 @@ def sync(
         cursor (str | Unset):
         limit (int | Unset):
         time_zone (str | Unset):
+        reached (bool | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -196,6 +204,7 @@ def sync(
         cursor=cursor,
         limit=limit,
         time_zone=time_zone,
+        reached=reached,
     ).parsed
 
 
@@ -206,6 +215,7 @@ async def asyncio_detailed(
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     time_zone: str | Unset = UNSET,
+    reached: bool | Unset = UNSET,
 ) -> Response[Problem | WorkflowRunList]:
     """List a trigger's runs
 
@@ -218,6 +228,7 @@ async def asyncio_detailed(
         cursor (str | Unset):
         limit (int | Unset):
         time_zone (str | Unset):
+        reached (bool | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -232,6 +243,7 @@ async def asyncio_detailed(
         cursor=cursor,
         limit=limit,
         time_zone=time_zone,
+        reached=reached,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -246,6 +258,7 @@ async def asyncio(
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     time_zone: str | Unset = UNSET,
+    reached: bool | Unset = UNSET,
 ) -> Problem | WorkflowRunList | None:
     """List a trigger's runs
 
@@ -258,6 +271,7 @@ async def asyncio(
         cursor (str | Unset):
         limit (int | Unset):
         time_zone (str | Unset):
+        reached (bool | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -274,5 +288,6 @@ async def asyncio(
             cursor=cursor,
             limit=limit,
             time_zone=time_zone,
+            reached=reached,
         )
     ).parsed
