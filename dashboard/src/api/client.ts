@@ -1,8 +1,10 @@
 // Requests to the server, as the signed-in user and for the selected tenant and environment.
 import { router } from "../shell/router.svelte";
 import { session } from "../shell/session.svelte";
+import { showWarnings } from "../ui/toast.svelte";
 import { errorFromResponse } from "./errors";
 import type { Page } from "./paging";
+import { warningMessages } from "./warnings";
 
 export { toApiError, unlessMissing, type ApiError, type FieldError } from "./errors";
 export type { Page } from "./paging";
@@ -58,6 +60,7 @@ export async function request<T = unknown>(method: string, path: string, options
   if (revision) revision.etag = response.status === 404 ? null : (response.headers.get("etag") ?? undefined);
   if (response.status === 401) session.user = null;
   if (!response.ok) throw errorFromResponse(response.status, result);
+  showWarnings(warningMessages(response.headers));
   return result;
 }
 

@@ -213,6 +213,10 @@ export interface Run {
   steps: RunStep[];
 }
 
+export interface UnreachedRun extends Run {
+  unreached: { kind: "missed" | "unknown" | "pending" | "not_wanted"; reason: string };
+}
+
 /** Each trigger of a page costs one more request. */
 const TRIGGERS_PER_PAGE = 10;
 
@@ -279,6 +283,9 @@ export const readRun = (id: string) => unlessMissing(request<Run>("GET", `/v1/ru
 
 export const listTriggerRuns = (id: string, cursor?: string) =>
   request<Page<Run>>("GET", `/v1/triggers/${id}/runs?${runQuery(cursor)}`);
+
+export const listUnreachedRuns = (id: string, cursor?: string) =>
+  request<Page<UnreachedRun>>("GET", `/v1/triggers/${id}/runs?reached=false&${runQuery(cursor)}`);
 
 export const listFailedRuns = (cursor?: string) => request<Page<Run>>("GET", `/v1/failed-runs?${runQuery(cursor)}`);
 

@@ -5,7 +5,7 @@ import { META, SAMPLE } from "../editor/templates/files";
 import { channelLabel, factsOf, groupOf } from "../ui/channels";
 import { toData } from "../workflows/data/rows";
 import { sampleRows } from "../workflows/data/samples";
-import { isObject } from "../workflows/definition/json";
+import { getAt, isObject } from "../workflows/definition/json";
 import { fieldsRead } from "../workflows/definition/references";
 import { allSteps } from "../workflows/definition/tree";
 import type { ApiRequest, Body } from "./snippets";
@@ -23,11 +23,20 @@ const PLACEHOLDER_EMAIL = "you@example.com";
 /** From the range that is reserved for fiction. */
 const PLACEHOLDER_PHONE = "+12025550142";
 const DEFAULT_CLASS = "transactional";
+/** For a customised built-in template whose `meta.toml` names no class. */
+const REQUIRED_CLASS_BY_TEMPLATE = new Map([
+  ["login_code", "code"],
+  ["password_reset", "security"],
+  ["security_alert", "security"],
+  ["receipt", "receipt"],
+]);
 /** The channels that a new profile can receive on, in order of preference. */
 const PROFILE_CHANNELS = ["email", "inbox", "sms", "whatsapp"];
 
 const KEY_NOTE =
   "Make the idempotency key from your own ids, such as order-42/shipped. A repeat with the same key sends nothing new.";
+const OPT_OUT_NOTE =
+  "People can opt out of the class transactional. If this message must arrive, use security or receipt.";
 const CANCEL_KEY_NOTE =
   "Set cancel_key to what the messages are about, such as invoice-7, and sequence to that record’s version. A newer trigger then replaces this one, and you can cancel it.";
 
@@ -91,14 +100,19 @@ function sampleData({ files }: Template): Body | undefined {
   return members.length ? Object.fromEntries(members) : undefined;
 }
 
+function classOf({ name, files }: Template, sample?: Body): string {
+  const ownClass = /^\s*class\s*=\s*["']([^"']+)/m.exec(files[META] ?? "")?.[1];
+  // A digest class would wrap the items of a batch in items of its own.
+  if (getAt(sample, ["items", 0, "data"])) return DEFAULT_CLASS;
+  return ownClass ?? REQUIRED_CLASS_BY_TEMPLATE.get(name) ?? DEFAULT_CLASS;
+}
+
 export function templateExample(template: Template, userName: string): Example {
   const channels = template.channels.map(groupOf);
   const channel = PROFILE_CHANNELS.find((candidate) => channels.includes(candidate)) ?? channels[0] ?? "webhook";
   const data = sampleData(template);
-  // A digest class would wrap the sample's `items` in items of its own.
-  const ownClass = data?.items ? undefined : /^\s*class\s*=\s*["']([^"']+)/m.exec(template.files[META] ?? "")?.[1];
   const body = {
-    class: ownClass ?? DEFAULT_CLASS,
+    class: classOf(template, data),
     to: { recipient: RECIPIENT_ID },
     channels: [channel],
     template: template.name,
@@ -106,7 +120,7 @@ export function templateExample(template: Template, userName: string): Example {
   };
   const profile = profileFor(userName, [channel], [template]);
   const request = { kind: "send", key: `${exampleId(profile, template.version)}/${template.name}`, body } as const;
-  const notes = [KEY_NOTE];
+  const notes = body.class === DEFAULT_CLASS ? [KEY_NOTE, OPT_OUT_NOTE] : [KEY_NOTE];
   if (/belfry\.(actor|steps)/.test(sourceOf([template]))) {
     notes.push("This template reads an actor or the results of steps, which it gets only when a workflow sends it.");
   }

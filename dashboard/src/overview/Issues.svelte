@@ -4,16 +4,27 @@
   import CircleAlert from "@lucide/svelte/icons/circle-alert";
   import CircleCheck from "@lucide/svelte/icons/circle-check";
   import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
+  import { readMissed } from "../api/missed";
   import { listFailedRuns } from "../api/workflows";
   import { live } from "../shell/live.svelte";
   import { link } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
+  import ErrorState from "../ui/ErrorState.svelte";
   import { Resource } from "../ui/resource.svelte";
   import { FAILED_RUNS, healthIssues } from "./health";
+  import Missed from "./Missed.svelte";
+
+  let { range }: { range: string } = $props();
 
   const POLL_SECONDS = 30;
 
   const failedRuns = new Resource(listFailedRuns, () => POLL_SECONDS);
+  // At least a day, so that last night's misses are still shown in the morning.
+  const missedRange = $derived(range === "1h" ? "24h" : range);
+  const missed = new Resource(
+    () => readMissed(missedRange),
+    () => POLL_SECONDS,
+  );
   const issues = $derived([
     ...healthIssues(live.snapshot, can("administer")),
     ...(failedRuns.value?.data.length ? [FAILED_RUNS] : []),
@@ -32,7 +43,11 @@
       </li>
     {/each}
   </ul>
-{:else}<p class="muted" data-tone="success"><CircleCheck size={16} />Nothing needs attention.</p>{/if}
+{:else if missed.value?.data.length === 0}
+  <p class="muted" data-tone="success"><CircleCheck size={16} />Nothing needs attention.</p>
+{/if}
+{#if missed.error}<ErrorState message={missed.error.message} onretry={missed.reload} />{/if}
+{#if missed.value?.data.length}<Missed groups={missed.value.data} range={missedRange} />{/if}
 
 <style>
   ul {

@@ -45,7 +45,7 @@
     <Segmented label="Time range" options={[...MINUTES_BY_RANGE.keys()]} bind:value={() => range, selectRange} />
   {/snippet}
 </PageHeader>
-{#if live.isReady}<Issues />{:else}<small aria-busy="true">Checking for issues…</small>{/if}
+{#if live.isReady}<Issues {range} />{:else}<small aria-busy="true">Checking for issues…</small>{/if}
 <FirstSteps />
 <Load from={() => readOutcomes(range)} {every}>
   {#snippet children(outcomes)}<Charts {outcomes} marks={history.value?.marks ?? []} />{/snippet}

@@ -25,7 +25,9 @@ const CAP = {
   window: "1h",
   on_limit: "defer",
 };
-const CAPPED_CLASSES = ["transactional", "receipt", "digest", "marketing"];
+const CAPPED_CLASSES = ["transactional", "digest", "marketing"];
+const URGENT_CLASSES = ["code", "security"];
+const URGENT_RESEND_LIMIT = 8;
 
 /** Leaves out what the file or a variable sets, and what is already in effect. */
 const pending = (changes: Change[]): Change[] =>
@@ -51,6 +53,13 @@ function capChanges(settings: Settings): Change[] {
   );
   const classChanges = pending(classes.map((entry) => ({ entry, values: { caps: [CAP_NAME] } })));
   return classChanges.length && !exists(cap) ? [{ entry: cap, values: CAP }, ...classChanges] : classChanges;
+}
+
+function resendChanges(settings: Settings): Change[] {
+  const classes = entriesOf(settings, "classes").filter(
+    ({ name, stored }) => URGENT_CLASSES.includes(name) && !("resend_limit" in stored),
+  );
+  return pending(classes.map((entry) => ({ entry, values: { resend_limit: URGENT_RESEND_LIMIT } })));
 }
 
 function environmentChanges(settings: Settings): Change[] {
@@ -83,8 +92,14 @@ export function recommendationsFor(settings: Settings, hasProvider: boolean): Re
       changes: environmentChanges(settings),
     },
     {
+      title: "Keep trying urgent messages during an outage",
+      text: `If a provider does not say whether it took a login code or a security message, Belfry resends it up to ${URGENT_RESEND_LIMIT} times. The person may get extra copies.`,
+      action: "Allow more resends",
+      changes: resendChanges(settings),
+    },
+    {
       title: "Limit how much one person gets",
-      text: "Each recipient gets at most 5 emails or SMS an hour, and later ones wait. Login codes and security messages are not limited. Alerts from Alertmanager or Apprise are, unless their target has another class.",
+      text: "Each recipient gets at most 5 emails or SMS an hour, and later ones wait. Login codes, security messages and receipts are not limited. Alerts from Alertmanager or Apprise are, unless their target has another class.",
       action: "Add the cap",
       changes: capChanges(settings),
     },

@@ -1,6 +1,6 @@
 // The current location, and links to others. Addresses and other personal data never go into a link.
 import { closeConfirmation } from "../ui/confirm.svelte";
-import { dismissToast } from "../ui/toast.svelte";
+import { dismissResult } from "../ui/toast.svelte";
 import { formatHash, parseHash } from "./location";
 import { findRoute } from "./routes";
 
@@ -27,7 +27,7 @@ class Router {
     if (owner) history.replaceState(null, "", formatHash(owner, path, query));
     if (this.key === before) return;
     closeConfirmation();
-    dismissToast();
+    dismissResult();
     scrollTo(0, 0);
   }
 }

@@ -23,7 +23,7 @@ interface ChannelFacts {
 
 const BANNER = {
   parts: ["push.json"],
-  content: ({ subject, text }) => ({ push: { title: subject, body: text } }),
+  content: ({ subject, text }) => ({ push: { title: subject, body: text, sound: "default" } }),
   subjectLabel: "Title",
   reportsRead: true,
 } satisfies Partial<ChannelFacts>;

@@ -1,4 +1,4 @@
-// The message that reports an action's result. A new one replaces the last.
+// The message that reports an action's result, which replaces the last one, and the server's warnings about the action.
 
 export interface Toast {
   message: string;
@@ -7,14 +7,27 @@ export interface Toast {
 }
 
 let current = $state.raw<Toast>();
+let warnings = $state.raw<string[]>([]);
 
 export const currentToast = () => current;
+export const currentWarnings = () => warnings;
 
 /** Does nothing if `message` is empty. */
 export function toast(message: string, tone: Toast["tone"] = "success", link?: Toast["link"]): void {
   if (message) current = { message, tone, link };
 }
 
-export function dismissToast(): void {
+/** Adds to those that are shown, because one action can make several requests. */
+export function showWarnings(messages: string[]): void {
+  if (messages.length) warnings = [...warnings, ...messages.filter((message) => !warnings.includes(message))];
+}
+
+/** Keeps the warnings, which must outlast a timeout and an action that opens another screen. */
+export function dismissResult(): void {
   current = undefined;
+}
+
+export function dismissToast(): void {
+  dismissResult();
+  warnings = [];
 }

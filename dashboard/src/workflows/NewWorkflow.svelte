@@ -1,15 +1,19 @@
 <!-- The button and the dialog that start a workflow as a draft. -->
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
+  import { readCategory, saveCategory } from "../api/categories";
   import { publishTemplate, readTemplate, saveTemplate } from "../api/templates";
   import { readDraft, readWorkflow, saveDraft } from "../api/workflows";
   import { link, navigate } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import type { Confirmation } from "../ui/confirm.svelte";
   import Fieldset from "../ui/Fieldset.svelte";
+  import { capitalize } from "../ui/format";
   import RadioCards from "../ui/RadioCards.svelte";
+  import { browserTimeZone } from "../ui/time-zones";
   import { templateNames } from "./data/samples";
   import { EMPTY_WORKFLOW, STARTER_TEMPLATES, STARTERS } from "./definition/starters";
+  import { allSteps } from "./definition/tree";
 
   const options = Object.entries({ ...STARTERS, Empty: EMPTY_WORKFLOW }).map(([label, { description }]) => ({
     value: label,
@@ -21,6 +25,18 @@
   const templates = $derived(
     Object.entries(STARTER_TEMPLATES).filter(([name]) => templateNames(definition).includes(name)),
   );
+  const categories = $derived(
+    [definition, ...allSteps(definition).map(({ send }) => send)].flatMap((part) => part?.category ?? []),
+  );
+
+  async function addMissingCategories(confirmation: Confirmation) {
+    for (const name of categories) {
+      const options = { ...confirmation, key: `${confirmation.key}/${name}`, revision: {} };
+      if (await readCategory(name, options)) continue;
+      const titles = { en: capitalize(name) };
+      await saveCategory(name, { class: definition.class ?? "", titles, defaults: {}, frequencies: [] }, options);
+    }
+  }
 
   async function addMissingTemplates(confirmation: Confirmation) {
     for (const [name, files] of templates) {
@@ -33,8 +49,11 @@
   async function create(confirmation: Confirmation, { name = "" }: Record<string, string>) {
     const existing = await Promise.all([readWorkflow(name), readDraft(name, confirmation)]);
     if (existing.some(Boolean)) throw new Error(`A workflow named ${name} already exists.`);
-    await addMissingTemplates({ ...confirmation, why: `for the new workflow ${name}` });
-    await saveDraft(name, { definition, expected: null }, confirmation);
+    const withReason = { ...confirmation, why: `for the new workflow ${name}` };
+    await addMissingCategories(withReason);
+    await addMissingTemplates(withReason);
+    const zone = definition.zone && (browserTimeZone() ?? "UTC");
+    await saveDraft(name, { definition: { ...definition, zone }, expected: null }, confirmation);
     navigate(link("edit-workflow", name));
     return "";
   }
@@ -63,6 +82,9 @@
     </Fieldset>
     {#if templates.length}
       <small>Also publishes the templates {templates.map(([name]) => name).join(", ")}, unless they exist.</small>
+    {/if}
+    {#if categories.length}
+      <small>Adds {categories.join(" and ")} to the categories that people see in their preferences.</small>
     {/if}
   {/snippet}
 </ActionButton>

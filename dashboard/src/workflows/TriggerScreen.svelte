@@ -2,7 +2,7 @@
 <script lang="ts">
   import { request } from "../api/client";
   import { listTriggerRuns, readTrigger, testedWorkflow, type Trigger } from "../api/workflows";
-  import { link, router } from "../shell/router.svelte";
+  import { link, router, withQuery } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import ActorName from "../ui/ActorName.svelte";
   import Callout from "../ui/Callout.svelte";
@@ -12,14 +12,17 @@
   import { plural } from "../ui/format";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
+  import Tabs from "../ui/Tabs.svelte";
   import Time from "../ui/Time.svelte";
   import { describeSkipped, workflowLink, workflowTitle } from "./labels";
   import Progress from "./Progress.svelte";
   import RunList from "./RunList.svelte";
   import State from "./State.svelte";
+  import UnreachedList from "./UnreachedList.svelte";
 
   let { id }: { id: string } = $props();
   let revealedData = $state("");
+  const showsUnreached = $derived(router.query.view === "unreached");
 
   const factsOf = (trigger: Trigger) => ({
     Topics: trigger.topics.join(", "),
@@ -75,7 +78,15 @@
               If {router.environment} uses the <a href={link("outbox")}>outbox</a>, this test’s messages are there.
             </small>
           {/if}
-          <RunList load={(cursor) => listTriggerRuns(id, cursor)} shows={["recipient"]} empty="No runs." />
+          <Tabs
+            label="Views of the trigger"
+            tabs={[
+              { label: "All runs", href: withQuery({ view: "" }), isCurrent: !showsUnreached },
+              { label: "Not reached", href: withQuery({ view: "unreached" }), isCurrent: showsUnreached },
+            ]}
+          />
+          {#if showsUnreached}<UnreachedList triggerId={id} />
+          {:else}<RunList load={(cursor) => listTriggerRuns(id, cursor)} shows={["recipient"]} empty="No runs." />{/if}
         </div>
         <Card title="Details">
           <dl class="facts">

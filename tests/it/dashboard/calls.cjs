@@ -147,6 +147,7 @@ async function checklistAppliesWhatInitWrites({ page, api, open, click, sees }) 
     await button.waitFor({ state: "detached" });
   };
   await apply("Prepare both");
+  await apply("Allow more resends");
   await apply("Add the cap");
   assert.equal(await page.getByText("Recommended settings").count(), 0);
   // Nothing is sent through this provider. With it, a channel that has none is likely to be a mistake.
@@ -161,10 +162,12 @@ async function checklistAppliesWhatInitWrites({ page, api, open, click, sees }) 
     "environments.test": { inbox: true },
     "environments.staging": { outbox: true, inbox: true },
     "caps.per_recipient": { ...cap, on_limit: "defer" },
-    "classes.code": {},
+    "classes.code": { resend_limit: 8 },
+    "classes.security": { resend_limit: 8 },
+    "classes.receipt": {},
     "outbox.fallback": { value: false },
   };
-  for (const name of ["transactional", "receipt", "digest", "marketing"]) {
+  for (const name of ["transactional", "digest", "marketing"]) {
     expected[`classes.${name}`] = { caps: ["per_recipient"] };
   }
   for (const [name, values] of Object.entries(expected)) assert.deepEqual(stored[name], values, name);
@@ -192,9 +195,20 @@ async function templatesShowTheirCall(stage, apiKey) {
     "meta.toml": 'description = "A text."\nchannels = ["sms"]\nlocale = "en"\nclass = "receipt"\n',
     "sms.txt": "Hello",
   });
-  for (const name of ["texted", "receipt", "digest", "invitation"]) {
+  // A customised copy that names no class.
+  await publish(stage, "security_alert", { "subject.txt": "New sign-in", "text.txt": "Was it you?" });
+  for (const [name, className] of Object.entries({
+    texted: "receipt",
+    receipt: "receipt",
+    login_code: "code",
+    password_reset: "security",
+    security_alert: "security",
+    digest: "transactional",
+    invitation: "transactional",
+  })) {
     await showCall(name);
-    await sendShownCall(stage, apiKey, ["curl"]);
+    const id = await sendShownCall(stage, apiKey, ["curl"]);
+    assert.equal((await stage.api("GET", `/v1/notifications/${id}`)).class, className, name);
   }
   await showCall("unpublished");
   await sees("Publish this template to get the call");
@@ -208,7 +222,12 @@ async function workflowsShowTheirCall(stage, apiKey) {
   }
   for (const file of fs.readdirSync(`${RECIPES}/workflows`).filter((name) => name.endsWith(".json"))) {
     const name = path.basename(file, ".json");
-    await api("PUT", `/v1/workflows/${name}`, JSON.parse(fs.readFileSync(`${RECIPES}/workflows/${file}`, "utf8")));
+    const text = fs.readFileSync(`${RECIPES}/workflows/${file}`, "utf8");
+    const definition = JSON.parse(text);
+    for (const [, category] of text.matchAll(/"category": "(\w+)"/g)) {
+      await api("PUT", `/v1/categories/${category}`, { class: definition.class });
+    }
+    await api("PUT", `/v1/workflows/${name}`, definition);
     await open(`workflows/${name}`);
     await click("API call");
     const id = await sendShownCall(stage, apiKey, name === "comment" ? LANGUAGES : ["curl"]);

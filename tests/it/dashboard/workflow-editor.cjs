@@ -21,7 +21,12 @@ async function readyWorkflowsPlay({ page, open, create, press, messagesTo, saved
   ]) {
     await open("workflows");
     await create(name, starter);
-    const { problems, definition } = await savedDraft(name);
+    const { problems, warnings, definition } = await savedDraft(name);
+    assert.deepEqual(
+      warnings.filter(({ code }) => code !== "no_provider"),
+      [],
+    );
+    assert(definition.category ?? definition.class === "security", name);
     assert.deepEqual([problems, definition.keep_messages], [[], false]);
     await press("Play");
     assert.match(
@@ -146,7 +151,7 @@ async function formsWriteTheirFields({ page, open, field, add, press, savedDraft
     { name: "account", fetch: { endpoint: "app", url: "/teams/{{ data.team.id }}", on_error: "continue" } },
     { name: "stop", stop_if: 'steps.account.data.plan | default("") == "free"' },
     { name: "delay", delay: { until: "{{ data.due }}", before: "1d", local_time: "09:00" } },
-    { name: "week", batch: { window: "30 17 * * mon,fri", key: "{{ data.team.id }}" } },
+    { name: "week", batch: { window: "30 17 * * mon,fri", key: "{{ data.team.id }}", drop_muted: true } },
   ]);
   await press("Play");
   assert.equal((await messagesTo("Ben")).length, 1);

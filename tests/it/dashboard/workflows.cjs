@@ -3,6 +3,8 @@ const assert = require("node:assert/strict");
 const { checkScreen, downloadsOf, inBatches, switchToNewUser, watchForInjection } = require("./page-checks.cjs");
 const XSS_STRINGS = require("./xss-strings.cjs");
 
+// An email that only falls back to the outbox would count as missed.
+const SETTINGS = ["email", "sms"].map((channel) => `channels.${channel}.providers = ["outbox"]`).join("\n");
 const COMMENT = {
   description: "Tells a document's watchers of a comment, and by email if they have not read it.",
   class: "transactional",
@@ -229,6 +231,55 @@ async function showsTopicNotifications({ page, api, open, click, find, sees }) {
   await sees("has no such run");
 }
 
+async function overviewLeadsToThoseWhoWereMissed(stage) {
+  const { page, api, open, click, until } = stage;
+  await api("PUT", "/v1/workflows/lockdown", { class: "security", steps: [ONBOARDING.steps.at(-1)] });
+  await api("POST", "/v1/suppressions", { channel: "email", address: "kai@example.com" });
+  const recipients = [{ id: "ida", name: "Ida" }, ...["jon", "kai"].map((id) => ({ id, email: `${id}@example.com` }))];
+  const id = await trigger(stage, "lockdown", { to: { recipients } });
+  await until("one person is reached, and two misses are counted", async () => {
+    const reached = await api("GET", `/v1/triggers/${id}/runs?reached=true`);
+    const missed = await api("GET", "/v1/missed");
+    return reached.data.length === 1 && missed.data.filter((group) => group.class === "security").length === 2;
+  });
+  const card = page.getByRole("region", { name: "Missed required messages" });
+  const linkTo = (name) => card.getByRole("row", { name: /security 1/ }).getByRole("link", { name });
+  await open("overview");
+  await card.waitFor();
+  await checkScreen(stage, "overview-missed");
+  await linkTo("Search").click();
+  await page.getByRole("row", { name: /k…@example.com/ }).waitFor();
+  assert.match(page.url(), /class=security&state=suppressed/);
+
+  await open("overview");
+  await linkTo("Latest trigger").click();
+  const people = page.getByRole("group", { name: "People not reached" });
+  await people.getByRole("row", { name: /ida Missed .*address/ }).waitFor();
+  assert.deepEqual((await people.getByRole("link").allInnerTexts()).sort(), ["ida", "kai"]);
+  await checkScreen(stage, "trigger-unreached");
+  await click("All runs");
+  await page.getByRole("row", { name: /jon Completed/ }).waitFor();
+}
+
+async function showsTheWarningOfAWrite(stage) {
+  const { page, api, open, click } = stage;
+  const steps = [{ name: "wait", delay: { until: "{{ data.due }}" } }, ONBOARDING.steps.at(-1)];
+  await api("PUT", "/v1/workflows/due", { class: "transactional", steps });
+  await open("workflows/due");
+  await click(/^Trigger$/);
+  const dialog = page.locator("dialog[open]");
+  await dialog.getByLabel("Recipients").fill("ann");
+  await dialog.getByLabel("Value of due").fill(new Date(Date.now() + 30 * 86_400_000).toISOString().slice(0, 10));
+  await stage.confirm();
+  // The warning outlasts the move to the trigger's page.
+  await page.getByRole("heading", { name: /^Trigger of/ }).waitFor();
+  const warning = page.getByRole("status").getByText(/Warning: .*local_time/);
+  await warning.waitFor();
+  await checkScreen(stage, "write-warning");
+  await click("Dismiss the warnings");
+  await warning.waitFor({ state: "detached" });
+}
+
 // Only an earlier release can store such a workflow, so the test adds the problem to the responses.
 async function reportsInvalidExpressions(stage) {
   const { page, open, click, sees } = stage;
@@ -305,6 +356,8 @@ require("./stage.cjs")(async (stage) => {
   await cancelsRunsAndExplainsALateTrigger(stage);
   await showsTopicNotifications(stage);
   await reportsInvalidExpressions(stage);
+  await overviewLeadsToThoseWhoWereMissed(stage);
+  await showsTheWarningOfAWrite(stage);
   await hostileTextStaysText(stage);
   await viewerSeesNoNamesAndNoActions(stage, failedRun);
-});
+}, SETTINGS);

@@ -14,7 +14,7 @@ const PERSON = withKeys("id name avatar_url attributes");
 /** The variables that Belfry gives to every template. */
 const BELFRY_VARIABLES = {
   ...withKeys("locale time_zone unsubscribe_url preferences_url actors actor_count actor_names actors_by_id"),
-  recipient: PERSON,
+  recipient: { ...PERSON, locale: null },
   actor: PERSON,
   brand: withKeys("id name from reply_to sms_from logo_url color text_color link_color dark_link_color footer data"),
 };

@@ -16,7 +16,7 @@ export const WHATSAPP_TEXT = `{\n  "text": "${MESSAGE}"\n}\n`;
 export const STARTERS: Files = {
   "subject.txt": `${GREETING}\n`,
   "body.md": `${GREETING},\n\n${MESSAGE}\n`,
-  "push.json": `{\n  "title": "${GREETING}",\n  "body": "${MESSAGE}"\n}\n`,
+  "push.json": `{\n  "title": "${GREETING}",\n  "body": "${MESSAGE}",\n  "sound": "default"\n}\n`,
   "sms.txt": `${MESSAGE}\n`,
   "text.txt": `${MESSAGE}\n`,
   "whatsapp.json": '{\n  "template": "hello_world",\n  "language": "en_US"\n}\n',

@@ -33,10 +33,13 @@ function recipeTemplates(): Record<string, Files> {
   return templates;
 }
 
+/** A new workflow gets the browser's time zone in place of its starter's `zone`. */
 export const STARTERS: Record<string, Definition> = {
   Onboarding: {
     description: "Welcomes a new user, and reminds them unless they become active within three days.",
     ...DEFAULTS,
+    category: "onboarding",
+    zone: "UTC",
     steps: [
       { name: "welcome", send: { channels: ["email"], template: "onboarding_welcome" } },
       { name: "activation", wait_for: { event: "activated", timeout: "3d" } },
@@ -65,17 +68,24 @@ export const STARTERS: Record<string, Definition> = {
   "Chat messages": {
     description: "Emails a conversation’s first message at once, and the next ones together.",
     ...DEFAULTS,
+    category: "conversations",
     steps: [
       { name: "first", throttle: { window: "10m", key: "{{ data.conversation }}", on_limit: "continue" } },
-      { name: "rest", if: "steps.first.throttled", batch: { window: "10m", key: "{{ data.conversation }}" } },
+      {
+        name: "rest",
+        if: "steps.first.throttled",
+        batch: { window: "10m", key: "{{ data.conversation }}", drop_muted: true },
+      },
       { name: "mail", send: { channels: ["email"], template: "digest" } },
     ],
   },
   "Weekly summary": {
     description: "Collects a week’s activity, and emails it on Monday morning in each recipient’s time zone.",
     ...DEFAULTS,
+    category: "summaries",
+    zone: "UTC",
     steps: [
-      { name: "week", batch: { window: "0 8 * * mon", max_items: 200 } },
+      { name: "week", batch: { window: "0 8 * * mon", max_items: 200, drop_muted: true } },
       { name: "mail", send: { channels: ["email"], template: "digest" } },
     ],
   },

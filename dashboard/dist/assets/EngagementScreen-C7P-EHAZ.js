@@ -1,1 +1,0 @@
-import{Cn as e,Gn as t,h as n,qn as r,xn as i}from"../app.js";import"./Dialogs-CatUlkmk.js";import{t as a}from"./Engagement-6ZnifqrI.js";var o=e(`<!> <!>`,1);function s(e){var s=o(),c=t(s);n(c,{});var l=r(c,2);a(l,{}),i(e,s)}export{s as default};
