@@ -6,7 +6,7 @@
   import Load from "../ui/Load.svelte";
   import Table from "../ui/Table.svelte";
   import { describeCondition } from "../workflows/definition/conditions";
-  import Sentence from "../workflows/Sentence.svelte";
+  import Sentence from "../ui/Sentence.svelte";
 
   let { id, rule, rows }: { id: string; rule: AudienceRule; rows: number } = $props();
 

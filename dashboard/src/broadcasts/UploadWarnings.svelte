@@ -3,7 +3,7 @@
   import type { AudienceNotes } from "../api/broadcasts";
   import Callout from "../ui/Callout.svelte";
   import { capitalize, plural } from "../ui/format";
-  import Sentence from "../workflows/Sentence.svelte";
+  import Sentence from "../ui/Sentence.svelte";
   import { fieldName, problemText } from "./problems";
 
   let { notes }: { notes: AudienceNotes } = $props();

@@ -5,6 +5,7 @@
   import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
   import X from "@lucide/svelte/icons/x";
   import Button from "./Button.svelte";
+  import Sentence from "./Sentence.svelte";
   import { currentToast, currentWarnings, dismissResult, dismissToast } from "./toast.svelte";
 
   const VISIBLE_MS = 30_000;
@@ -22,7 +23,7 @@
     <div class="toast" data-tone="warning">
       <TriangleAlert size={16} />
       <div class="stack" style:--gap="6px">
-        {#each currentWarnings() as message (message)}<p><b>Warning:</b> {message}</p>{/each}
+        {#each currentWarnings() as message (message)}<p><b>Warning:</b> <Sentence text={message} /></p>{/each}
       </div>
       <Button variant="ghost" size="sm" icon={X} aria-label="Dismiss the warnings" onclick={dismissToast} />
     </div>

@@ -5,7 +5,7 @@
   import { describeArm } from "./definition/describe";
   import type { Path } from "./definition/json";
   import type { Placed } from "./definition/tree";
-  import Sentence from "./Sentence.svelte";
+  import Sentence from "../ui/Sentence.svelte";
 
   interface Props {
     definition: Definition;

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
   import type { StepKind } from "../api/workflows";
-  import Sentence from "./Sentence.svelte";
+  import Sentence from "../ui/Sentence.svelte";
   import StepIcon from "./StepIcon.svelte";
 
   let { kind, lines, children }: { kind?: StepKind | "trigger"; lines: string[]; children: Snippet } = $props();

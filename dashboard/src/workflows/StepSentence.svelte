@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { RunStep } from "../api/workflows";
   import { describeCondition, parseRules } from "./definition/conditions";
-  import Sentence from "./Sentence.svelte";
+  import Sentence from "../ui/Sentence.svelte";
 
   let { step }: { step: RunStep } = $props();
 

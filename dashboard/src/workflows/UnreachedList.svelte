@@ -5,7 +5,7 @@
   import Badge from "../ui/Badge.svelte";
   import PagedTable from "../ui/PagedTable.svelte";
   import { recipientTitle } from "./labels";
-  import Sentence from "./Sentence.svelte";
+  import Sentence from "../ui/Sentence.svelte";
 
   let { triggerId }: { triggerId: string } = $props();
 

@@ -25,7 +25,7 @@
   import EventButton from "./EventButton.svelte";
   import { describeSkipped } from "./labels";
   import Progress from "./Progress.svelte";
-  import Sentence from "./Sentence.svelte";
+  import Sentence from "../ui/Sentence.svelte";
   import State from "./State.svelte";
   import TriggerButton from "./TriggerButton.svelte";
 

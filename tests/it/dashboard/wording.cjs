@@ -137,6 +137,7 @@ async function sendsWhatWasWritten({ api, send, until }) {
   assert.match(email.message.html, /Free<\/strong>, thanks to Someone/);
   const { content } = await until("an inbox message", async () => (await api("GET", "/v1/inbox/nameless")).data[0]);
   assert.deepEqual(content, { title: '"Free" is ready', body: AWKWARD, actions: [{ id: "open", title: "Show me" }] });
+    sound: "default",
 }
 
 async function addsWhatsAppAndSlack(stage) {

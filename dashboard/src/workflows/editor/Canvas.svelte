@@ -15,7 +15,7 @@
   import Flow from "../Flow.svelte";
   import { KINDS } from "../kinds";
   import NodeText from "../NodeText.svelte";
-  import Sentence from "../Sentence.svelte";
+  import Sentence from "../../ui/Sentence.svelte";
   import type { Problem } from "./problems";
   import type { WorkingCopy } from "./working-copy.svelte";
 

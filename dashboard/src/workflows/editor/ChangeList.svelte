@@ -5,7 +5,7 @@
   import { capitalize } from "../../ui/format";
   import { describeChanges } from "../definition/describe";
   import { isDrawable } from "../definition/shape";
-  import Sentence from "../Sentence.svelte";
+  import Sentence from "../../ui/Sentence.svelte";
 
   let { before, after }: { before?: Definition; after: Definition } = $props();
 

@@ -17,7 +17,7 @@
   import { playFormOf } from "../play/forms.svelte";
   import { suggestData } from "../play/scenario";
   import RollbackNotice from "../RollbackNotice.svelte";
-  import Sentence from "../Sentence.svelte";
+  import Sentence from "../../ui/Sentence.svelte";
   import type { Catalog } from "./catalog.svelte";
   import ChangeList from "./ChangeList.svelte";
   import type { WorkflowDraft } from "./draft.svelte";

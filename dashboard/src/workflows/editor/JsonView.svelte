@@ -4,7 +4,7 @@
   import type { Definition } from "../../api/workflows";
   import CodeEditor from "../../editor/code/CodeEditor.svelte";
   import { formatJson, isObject } from "../definition/json";
-  import Sentence from "../Sentence.svelte";
+  import Sentence from "../../ui/Sentence.svelte";
   import type { WorkingCopy } from "./working-copy.svelte";
 
   let { copy }: { copy: WorkingCopy } = $props();

@@ -17,7 +17,7 @@
   import type { Row } from "../data/rows";
   import type { WorkflowDraft } from "../editor/draft.svelte";
   import SequenceField from "../fields/SequenceField.svelte";
-  import Sentence from "../Sentence.svelte";
+  import Sentence from "../../ui/Sentence.svelte";
   import { playFormOf } from "./forms.svelte";
   import PersonFields from "./PersonFields.svelte";
   import { adaptForm, addPerson, NAMES, suggestData, toScenario, type Person } from "./scenario";

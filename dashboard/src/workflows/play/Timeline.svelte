@@ -10,7 +10,7 @@
   import Disclosure from "../../ui/Disclosure.svelte";
   import { capitalize, plural, toMillis } from "../../ui/format";
   import { describeSeconds } from "../definition/timing";
-  import Sentence from "../Sentence.svelte";
+  import Sentence from "../../ui/Sentence.svelte";
   import State from "../State.svelte";
   import StepSentence from "../StepSentence.svelte";
   import type { Person } from "./scenario";

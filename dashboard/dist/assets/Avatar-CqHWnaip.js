@@ -1,1 +1,0 @@
-import{Bn as e,Cn as t,Kn as n,Mn as r,ar as i,lr as a,ur as o,vn as s,xn as c}from"../app.js";var l=t(`<span aria-hidden="true" class="svelte-1xsx90x"> </span>`);function u(t,u){o(u,!0);let d=i(()=>(u.name.match(/(?<!\S)[\p{L}\p{N}]/gu)??[`?`]).slice(0,2).join(``));var f=l(),p=n(f,!0);e(()=>s(p,r(d))),c(t,f),a()}export{u as t};

@@ -1,1 +1,0 @@
-import{Cn as e,Gn as t,h as n,qn as r,xn as i}from"../app.js";import"./Dialogs-q9Jw1bHs.js";import{t as a}from"./Engagement-CEb1voWr.js";var o=e(`<!> <!>`,1);function s(e){var s=o(),c=t(s);n(c,{});var l=r(c,2);a(l,{}),i(e,s)}export{s as default};

@@ -1,1 +1,0 @@
-import{et as e,it as t,ot as n}from"../app.js";import{Oa as r}from"./Overview-B-PyE84Y.js";var i=new Map;function a(r){let a=e();i.set(a,r),n(t(`recipient`,a))}var o=async e=>e.startsWith(`ntf_`)?(await r(e))?.recipient:i.get(e);export{o as n,a as t};
