@@ -11,7 +11,7 @@ use super::server_process::ServerProcess;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const REMINDER_WORKFLOW: &str = r#"
-class = "receipt"
+class = "transactional"
 steps = [
   { name = "in_app", send = { channels = ["inbox"], template = "order_shipped" } },
   { name = "wait", delay = "1d" },

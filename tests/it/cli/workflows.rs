@@ -15,6 +15,7 @@ use super::{CommandOutput, run};
 const TIMEOUT: Duration = Duration::from_secs(60);
 const SHIPPING_WORKFLOW: &str = r#"
 class = "receipt"
+zone = "UTC"
 
 [[steps]]
 name = "wait"

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use belfry_test_support::http_stub::HttpStub;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
+use tokio::runtime::Runtime;
 
 use crate::server::{LiveServer, on_both_stores};
 
@@ -59,4 +61,49 @@ fn escalates_after_the_delay_or_immediately_if_the_push_fails_or_has_no_device()
         assert_eq!(final_states(server, &unseen_id), ["fcm accepted", "sms accepted"]);
         assert_eq!(final_states(server, &failed_push_id), ["fcm failed", "sms accepted", "email cancelled"]);
     });
+}
+
+/// A 503 defers only the push that got it. A 429 opens the circuit, so the later pushes get no attempt.
+#[test]
+fn an_urgent_workflow_and_an_escalation_send_their_sms_while_the_push_provider_is_down() {
+    let runtime = Runtime::new().unwrap();
+    let stub = HttpStub::start(&runtime);
+    let config = format!(
+        "[classes.security.escalation]\nfirst = 'push'\nthen = [{{ after = '1s', unless = 'seen', channel = 'sms' }}]\n\
+         [channels.sms]\nproviders = ['texts']\n[providers.texts]\nkind = 'outbox'\n\
+         [channels.expo]\nproviders = ['expo']\n[providers.expo]\nkind = 'expo'\nurl = '{}'\n",
+        stub.url
+    );
+    let server = LiveServer::start(Runtime::new().unwrap(), &config, &[]);
+    server.put("/v1/recipients/ann", &json!({"phone": "+46701234567"}));
+    server.put(
+        "/v1/recipients/ann/devices/phone",
+        &json!({"kind": "expo", "token": "ExponentPushToken[aaaaaaaaaaaaaaaaaaaaaa]"}),
+    );
+    let steps = json!([
+        {"name": "push", "send": {"channels": ["push"], "template": "order_shipped"}},
+        {"name": "opened", "wait_for": {"condition": "steps.push.seen", "timeout": "1s"}},
+        {"name": "sms", "if": "not steps.opened.matched", "send": {"channels": ["sms"], "template": "order_shipped"}},
+    ]);
+    server.put("/v1/workflows/alert", &json!({"class": "security", "steps": steps}));
+    let trigger = |key: &str| {
+        server.post("/v1/workflows/alert/trigger", key, &json!({"to": {"recipients": ["ann"]}, "data": {"order": 7}}));
+    };
+    let send = |key: &str| {
+        server.send(key, &json!({"class": "security", "to": {"recipient": "ann"}, "template": "order_shipped", "data": {"order": 7}}))
+    };
+    let refuse = |status| stub.next_request().respond_with(status, &[("retry-after", "600")], "");
+    trigger("tried");
+    refuse(503);
+    send("tried");
+    refuse(503);
+    let throttled = send("throttled");
+    refuse(429);
+    server.wait_for_deliveries(&throttled, "the circuit opens", |delivery| delivery["state"] != "sending");
+    trigger("held");
+    send("held");
+    wait_until("each has sent its SMS", Duration::from_secs(20), || {
+        (server.get("/v1/outbox")["messages"].as_array()?.len() == 5).then_some(())
+    });
+    stub.assert_no_requests();
 }

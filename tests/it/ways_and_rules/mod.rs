@@ -66,6 +66,7 @@ impl Cell {
                 | Rule::BadgeOnly
                 | Rule::SilentPush,
             ) => Some("SMTP carries only email"),
+            (Way::Smtp, Rule::Locale) => Some("SMTP uses no template"),
             (Way::Smtp, Rule::Workspace) => Some("an email has no header that names a brand"),
             (Way::Reminder, Rule::QuietHours) => Some("quiet hours do not hold a message past its `expires_at`"),
             (Way::Topic, rule) if rule.is_by_address() => Some("subscribers have ids"),
@@ -142,7 +143,7 @@ fn wait_until_decided(server: &LiveServer, id: &str) {
 fn write_template(dir: &TempDir) {
     let files = json!({
         "meta.toml": "description = 'News'\nchannels = ['email', 'fcm', 'web_push']\nlocale = 'en'\n",
-        "subject.txt": "News",
+        "subject.txt": "News in {{ belfry.recipient.locale | default('en') }}",
         "text.txt": "{% if belfry.unsubscribe_url %}{{ belfry.unsubscribe_url }}{% endif %}",
         "sample.json": "{}",
     });

@@ -29,6 +29,8 @@ pub enum Rule {
     BadgeOnly,
     SilentPush,
     MissingChannel,
+    /// The template reads the profile's locale, for which it has no translation.
+    Locale,
     Workspace,
     OtherWorkspace,
     /// This and the following rules name the person by address alone.
@@ -41,7 +43,7 @@ pub enum Rule {
 }
 
 impl Rule {
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 24] = [
         Self::OptOut,
         Self::LateOptOut,
         Self::Suppression,
@@ -59,6 +61,7 @@ impl Rule {
         Self::BadgeOnly,
         Self::SilentPush,
         Self::MissingChannel,
+        Self::Locale,
         Self::Workspace,
         Self::OtherWorkspace,
         Self::AddressOptOut,
@@ -111,7 +114,7 @@ impl Rule {
 
     pub fn expected_addresses(self) -> &'static [&'static str] {
         match self {
-            Self::MissingChannel | Self::OtherWorkspace | Self::SharedAddress => &["email"],
+            Self::MissingChannel | Self::Locale | Self::OtherWorkspace | Self::SharedAddress => &["email"],
             Self::ChangedAddress => &["new-email"],
             Self::CapAcrossDevices => &["phone", "tablet"],
             Self::ChangedDevice | Self::OneApp => &["new-phone"],
@@ -231,6 +234,7 @@ impl Cell {
                 assert_eq!(notification["deliveries"].as_array().unwrap().len(), 1, "{self:?}");
                 assert_eq!(notification["skipped_channels"]["web_push"], "unsupported", "{self:?}");
             }
+            Rule::Locale => assert_eq!(self.outbox(server, "email")[0]["message"]["subject"], "News in vi", "{self:?}"),
             Rule::UnreadBadge => {
                 let message = self.outbox(server, "phone")[0]["message"].to_string().replace('\\', "");
                 assert!(message.contains(r#""notification_count":1"#), "{self:?}: {message}");
@@ -248,7 +252,7 @@ impl Cell {
     fn set_email(self, server: &LiveServer, label: &str) {
         server.put(
             &format!("/v1/recipients/{}", self.id()),
-            &json!({"email": self.address(label), "attributes": {"cell": self.id()}}),
+            &json!({"email": self.address(label), "locale": "vi", "attributes": {"cell": self.id()}}),
         );
     }
 

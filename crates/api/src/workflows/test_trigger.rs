@@ -12,6 +12,7 @@ use belfry_request::fields::Problems;
 use belfry_request::object::{Field, request};
 use belfry_request::rules::{self, Reader, Rule};
 use belfry_request::schema::Kind;
+use belfry_request::warnings::Warnings;
 use belfry_workflows::definitions::parse_workflow;
 use belfry_workflows::triggers::{CopyAddress, TriggerArrival, TriggerTarget, copy_list};
 use serde::Serialize;
@@ -31,6 +32,7 @@ use crate::request::auth::{Authorized, CanEditTemplates, CanSend, Permission as 
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::state::SharedApi;
+use crate::warnings::WarningHeaders;
 
 request! {
     /// A test trigger.
@@ -162,7 +164,7 @@ pub(crate) async fn send_test(
     audit: KeyAudit,
     WorkflowName(name): WorkflowName,
     request: Request,
-) -> Result<(StatusCode, Json<WorkflowTest>), Problem> {
+) -> Result<(StatusCode, WarningHeaders, Json<WorkflowTest>), Problem> {
     if !CanSend::is_granted(&auth.key) {
         return Err(Problem::new(Code::Forbidden, "The API key lacks the `send` permission."));
     }
@@ -193,14 +195,13 @@ pub(crate) async fn send_test(
     };
     // Even a published request is refused, because the test's data chooses whose record it reads.
     authorize_fetches(&auth.key, &audit, &workflow, None)?;
+    let mut warnings = Warnings::default();
     let accept = async {
         let arrival = TriggerArrival { id, target: TriggerTarget::Test(&workflow), traceparent: None };
         let body = parse_json(trigger.as_bytes())?;
-        outcome_to_response(
-            api.call_store("trigger", api.deps.workflows.triggers.trigger(caller, &arrival, &body)).await?,
-        )
-        .map(drop)
+        let outcome = api.deps.workflows.triggers.trigger_with_warnings(caller, &arrival, &body, &mut warnings);
+        outcome_to_response(api.call_store("trigger", outcome).await?).map(drop)
     };
     audit.run(&api, &auth.key, &format!("version={}", workflow.version), accept, |()| StatusCode::ACCEPTED).await?;
-    Ok((StatusCode::ACCEPTED, Json(WorkflowTest { id: id.to_string(), recipient })))
+    Ok((StatusCode::ACCEPTED, WarningHeaders(warnings), Json(WorkflowTest { id: id.to_string(), recipient })))
 }

@@ -408,6 +408,8 @@ async fn a_date_that_would_send_at_midnight_gets_a_warning() {
         let app = app_with_workflow_steps(steps).await;
         let body = json!({"to": {"recipients": ["ann"]}, "data": {"due": due}});
         assert_eq!(warning_code(&post_with_key(&app, TRIGGER_PATH, "k", &body).await), expected, "{delay} {due}");
+        let test = json!({"to": "ann", "data": {"due": due}});
+        assert_eq!(warning_code(&post_with_key(&app, "/v1/workflows/shipping/test", "t", &test).await), expected);
     }
 }
 
@@ -468,7 +470,7 @@ async fn the_closed_batches_of_someone_who_has_lost_access_can_be_cancelled() {
             request["cursor"] = cursor.into();
         }
         for (recipient, expected) in [("ann", expected), ("bob", ["queued"; 2])] {
-            let page = app.get(&format!("/v1/notifications?recipient={recipient}")).await.json();
+            let page = post(&app, "/v1/notifications/search", &json!({"recipient": recipient})).await.json();
             let mut states =
                 Vec::from_iter(page["data"].as_array().unwrap().iter().filter_map(|item| item["state"].as_str()));
             states.sort_unstable();

@@ -286,8 +286,9 @@ impl StepRunner {
         for (mut run, decision) in runs.into_iter().zip(decisions) {
             // The cause has been reported. The run is resumed when its lease expires.
             let Ok(action) = decision else { continue };
+            let action = run.retry_at.map_or(action, |until| NextAction::Sleep { until });
             match action {
-                NextAction::Send(send) if run.retry_at.is_none() => {
+                NextAction::Send(send) => {
                     let redriven_at = redrive_times.get(&run.id()).copied();
                     sends.push(self.plan_send(run, send, redriven_at, now));
                 }
@@ -298,11 +299,7 @@ impl StepRunner {
                     changes.push(self.batches.plan_hand_on(&mut run));
                     saved_runs.push((run, false));
                 }
-                NextAction::Send(_)
-                | NextAction::Save
-                | NextAction::Sleep { .. }
-                | NextAction::AwaitBatch(_)
-                | NextAction::End(_) => {
+                NextAction::Save | NextAction::Sleep { .. } | NextAction::AwaitBatch(_) | NextAction::End(_) => {
                     let mut change = Change::default();
                     self.run_records.put_run(&mut change, &mut run, now.plus(WORK_LEASE));
                     changes.push(change);

@@ -425,6 +425,7 @@ impl Harness {
         let now = self.clock.now();
         let mut delivery = self.store.read(&owner(), id).await.unwrap().unwrap().deliveries.remove(0);
         delivery.timeline.push(now, TimelineEvent::Receipt { kind: ReceiptKind::Seen });
+        delivery.possibly_reached = true;
         (delivery.state, delivery.ended_at, delivery.rev) = (State::Delivered, Some(now), delivery.rev + 1);
         assert_eq!(self.store.apply(vec![delivery]).await.unwrap(), [WriteResult::Done]);
     }
