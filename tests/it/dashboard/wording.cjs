@@ -136,8 +136,8 @@ async function sendsWhatWasWritten({ api, send, until }) {
   assert.match(email.message.subject, /^Welcome, there$/);
   assert.match(email.message.html, /Free<\/strong>, thanks to Someone/);
   const { content } = await until("an inbox message", async () => (await api("GET", "/v1/inbox/nameless")).data[0]);
-  assert.deepEqual(content, { title: '"Free" is ready', body: AWKWARD, actions: [{ id: "open", title: "Show me" }] });
-    sound: "default",
+  const actions = [{ id: "open", title: "Show me" }];
+  assert.deepEqual(content, { title: '"Free" is ready', body: AWKWARD, sound: "default", actions });
 }
 
 async function addsWhatsAppAndSlack(stage) {
