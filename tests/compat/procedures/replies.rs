@@ -61,17 +61,24 @@ fn a_reply_outlives_every_procedure_and_then_expires() {
     assert_eq!(stored_count(&api), 2);
     press(&api, "Confirm");
     assert!(!has_logged(&installation, "reply_discarded"));
-    press(&api, "Too late");
-    assert!(has_logged(&installation, "reply_discarded"));
-    assert!(!Value::from(installation.log()).to_string().contains("Too late"));
+    press(&api, "Late");
     installation.stop();
 
     let config = fs::read_to_string(installation.path("belfry.toml")).unwrap();
     fs::write(installation.path("belfry.toml"), config.replace(&failing_sink.url, &sink.url)).unwrap();
     let api = installation.start("2026-01-23T19:00:00Z");
     wait_for("the replies to be deleted", || (stored_count(&api) == 0).then_some(()).ok_or_else(String::new));
-    let data = &sink.only_request().json()["data"];
+    let mut events = Vec::from_iter(sink.requests().iter().map(|request| request.json()));
+    events.sort_by_key(|event| event["data"]["text"].to_string());
+    assert_eq!(Vec::from_iter(events.iter().map(|event| event["subject"].is_string())), [true, false]);
+    let data = &events[0]["data"];
     assert_eq!(json!([data["channel"], data["text"], data["button"]]), json!(["whatsapp", "Confirm", "answer-1"]));
+    installation.stop();
+
+    let api = installation.start("2026-01-29T21:00:00Z");
+    press(&api, "Too late");
+    assert!(has_logged(&installation, "reply_discarded"));
+    assert!(!Value::from(installation.log()).to_string().contains("Too late"));
 }
 
 #[test]

@@ -107,7 +107,7 @@ fn rate_limited_operations_document_the_rate_limit_headers() {
     for status in ["401", "405", "406"] {
         assert_eq!(has_headers("/v1/notifications", "post", status), [false; 2], "{status}");
     }
-    assert_eq!(document["components"]["headers"].as_object().unwrap().len(), 2);
+    assert_eq!(document["components"]["headers"].as_object().unwrap().len(), 3, "these two and Belfry-Warning");
     assert_eq!(has_headers("/v1/deliveries/{id}/seen", "post", "204"), [false; 2]);
     assert_eq!(has_headers("/u/{token}", "post", "200"), [false; 2]);
     assert_eq!(has_headers("/readyz", "get", "200"), [false; 2]);
