@@ -248,7 +248,7 @@ async function overviewLeadsToThoseWhoWereMissed(stage) {
   await card.waitFor();
   await checkScreen(stage, "overview-missed");
   await linkTo("Search").click();
-  await page.getByRole("row", { name: /k…@example.com/ }).waitFor();
+  await page.getByRole("row", { name: /kai@example.com/ }).waitFor();
   assert.match(page.url(), /class=security&state=suppressed/);
 
   await open("overview");
