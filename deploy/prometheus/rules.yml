@@ -196,7 +196,7 @@ groups:
           severity: critical
         annotations:
           summary: "Required {{ $labels.class }} messages were missed: {{ $labels.cause }}."
-          description: "`belfry status` counts them, and names the command that lists them."
+          description: "`belfry status` counts them, and names a command that shows more."
           runbook: docs/runbooks.md#required_missed
 
       - alert: BelfrySetupRefused

@@ -104,9 +104,9 @@ impl UnusedSettings<'_> {
             self.note("alerts", &keys, "no [alerts.to.<name>] section says where to send alerts");
         }
         if !config.integrations.smtp.enabled {
-            // `keep_headers` is left out, because `init` writes it for later.
+            // `keep_headers` and `class` are left out, because `init` writes them for later.
             let tls_keys = ["certificate", "certificate_file", "key", "key_file"];
-            let keys = ["listen", "class", "require_key", "max_connections", "command_timeout", "message_timeout"];
+            let keys = ["listen", "require_key", "max_connections", "command_timeout", "message_timeout"];
             self.note("integrations.smtp", &[&keys[..], &tls_keys].concat(), "integrations.smtp.enabled is false");
         }
         if !config.region.is_enabled() {

@@ -89,7 +89,9 @@ fn format_missed(style: &OutputStyle, groups: &[MissedGroup]) -> String {
         format!("\n{}\n", style.paint(Colour::Red, &format!("Required messages missed in the last 24 hours: {total}")));
     for group in groups {
         let MissedGroup { count, class, cause, description, .. } = group;
-        text += &format!("  {count} in {class}: {description} ({cause})\n    belfry {}\n", command_to_inspect(group));
+        let note = if group.state.is_none() && group.last_id.is_some() && *count > 1 { "  # the latest" } else { "" };
+        text +=
+            &format!("  {count} in {class}: {description} ({cause})\n    belfry {}{note}\n", command_to_inspect(group));
     }
     text
 }

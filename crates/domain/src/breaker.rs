@@ -235,7 +235,7 @@ impl CircuitBreaker {
                     _ => CircuitChange::None,
                 }
             }
-            // The provider was not called.
+            // The provider was not called, or may not have been.
             Outcome::Refused { reason }
                 if matches!(
                     reason.code,
@@ -243,6 +243,7 @@ impl CircuitBreaker {
                         | ReasonCode::InternalEndpoint
                         | ReasonCode::RenderFailed
                         | ReasonCode::NotAllowed
+                        | ReasonCode::TooLarge
                         | ReasonCode::BlockedByPolicy
                         | ReasonCode::BadNumber
                 ) =>

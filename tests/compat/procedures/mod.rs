@@ -7,6 +7,7 @@ mod destinations;
 mod format_0_4;
 mod format_0_5;
 mod lost_key;
+mod misses;
 mod names;
 mod replies;
 mod restore;

@@ -28,6 +28,8 @@ fn init_writes_a_valid_configuration_with_a_cap_and_overwrites_nothing() {
     assert_eq!(setting_value("caps.per_recipient.per"), Some(&json!("recipient")));
     assert_eq!(setting_value("caps.per_recipient.channels"), Some(&json!(["email", "sms"])));
     assert_eq!(setting_value("classes.transactional.caps"), Some(&json!(["per_recipient"])));
+    assert_eq!(setting_value("classes.receipt.caps"), Some(&json!([])));
+    assert_eq!(["classes.code.resend_limit", "classes.security.resend_limit"].map(setting_value), [Some(&json!(8)); 2]);
     assert_eq!(setting_value("outbox.fallback"), Some(&json!(true)));
     assert_eq!((setting_value("providers.main.kind"), &config_report["notes"]), (None, &json!([])));
 

@@ -8,16 +8,18 @@ use std::time::Duration;
 use belfry_core::observe::certificate::CertificateExpiry;
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::incidents::IncidentKind;
+use belfry_core::observe::misses::Miss;
 use belfry_core::observe::{
     HistoryEvent, MaintenanceEvent, MonitoringEvent, ProviderEvent, TelemetryEvent, TelemetrySink, WorkflowEvent,
 };
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{LaneDepth, QueueDepths};
+use belfry_core::ports::deliveries::{LaneDepth, Owner, QueueDepths};
 use belfry_core::ports::mail_receipts::ReceiptEvent;
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::StateName;
+use belfry_domain::ending::MissCause;
 use belfry_domain::failover::FailoverCause;
 use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::step::StepTelemetry;
@@ -95,10 +97,12 @@ fn sample_events() -> Vec<TelemetryEvent> {
     events
 }
 
-fn sample_background_events(key: Key) -> [TelemetryEvent; 5] {
+fn sample_background_events(key: Key) -> [TelemetryEvent; 6] {
     let sample_name = || "main".to_owned();
     let (trigger, run) = (TriggerId(key), RunId(key));
+    let owner = Owner { tenant: sample_name(), environment: "live".into() };
     [
+        Miss::new(owner, "main", MissCause::Refused).into(),
         TelemetryEvent::Workflow(WorkflowEvent::RunEnded { trigger, run, outcome: "failed" }),
         TelemetryEvent::Monitoring(MonitoringEvent::SpanDropped),
         TelemetryEvent::Maintenance(MaintenanceEvent::History(HistoryEvent::Failed {

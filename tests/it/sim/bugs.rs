@@ -105,7 +105,7 @@ impl Bug {
     const fn first_seed(self) -> u64 {
         match self {
             Self::NoHoldAfterRestore | Self::RestoredWaitGoesOn => 2,
-            Self::FanOutAdvancedFirst | Self::SplitTransaction | Self::ErasureNotReplayed => 3,
+            Self::SplitTransaction | Self::ErasureNotReplayed => 3,
             Self::ReplacedWithoutCommit | Self::UnmarkedItems | Self::WorkBeforeReplay => 5,
             Self::SequenceWrittenWithoutVersionCheck => 6,
             Self::ReservationPerAttempt | Self::RunWrittenWithoutVersionCheck => 7,

@@ -131,6 +131,10 @@ pub fn format_broadcast(broadcast: &BroadcastView) -> String {
     let processed_text = plural(counts.walked, "row", "rows");
     text.push_str(&format!("{processed_text} processed, {} remaining{estimated_end_text}{breakdown}\n", counts.left));
     broadcast.refused.iter().for_each(|problem| text.push_str(&format_row_problem(problem)));
+    if let Some(count @ 1..) = broadcast.bad_rows {
+        text.push_str(&format!("The upload skipped {}:\n", plural(count, "invalid row", "invalid rows")));
+        text.extend(broadcast.bad.iter().map(format_row_problem));
+    }
     text
 }
 

@@ -147,6 +147,10 @@ async fn list_unreached(
         // Only the trigger knows of the people who have no run.
         let trigger = client.get(&path).await?.error_for_status()?;
         print(&format!("{}\n", format_trigger(&context.output, &trigger.body)))?;
+        if trigger.body["runs_total"] == 0 {
+            print("The trigger has no runs, so it has reached nobody.\n")?;
+            return Ok(Exit::Ok);
+        }
     }
     let to_row = |run: &Value| {
         [json_cells(run, &["recipient", "id"]), json_cells(&run["unreached"], &["kind", "reason"])].concat()

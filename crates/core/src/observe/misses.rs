@@ -82,6 +82,8 @@ pub struct MissGroupKey {
     pub class: String,
     pub cause: String,
     pub state: Option<String>,
+    /// The prefix of the ids, such as `trg`, so that the misses of triggers are not shown under a broadcast.
+    pub id_kind: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,6 +102,7 @@ impl MissGroup {
             class: miss.class.clone(),
             cause: miss.cause.to_string(),
             state: miss.state.map(|state| state.to_string()),
+            id_kind: miss.id.as_ref().and_then(|id| id.split('_').next()).map(str::to_owned),
         };
         Self { key, count: miss.count, last_at: now, last_id: miss.id.clone() }
     }

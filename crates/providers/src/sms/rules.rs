@@ -144,7 +144,7 @@ impl SmsRules {
         let (segment_count, max_segments) = (count_sms_segments(text), self.max_segments);
         if segment_count > usize::from(max_segments) {
             return Err(Reason::with_detail(
-                ReasonCode::NotAllowed,
+                ReasonCode::TooLarge,
                 format!("{segment_count} segments exceeds `max_segments` ({max_segments})"),
             ));
         }

@@ -7,9 +7,16 @@ use crate::{META, template_dir};
 
 /// A subset of the built-in classes, each with whether it needs an unsubscribe link.
 fn classes() -> UnsubscribeByClass {
-    [("code", false), ("receipt", false), ("transactional", false), ("digest", true), ("marketing", true)]
-        .map(|(name, unsubscribe)| (name.to_owned(), unsubscribe))
-        .into()
+    [
+        ("code", false),
+        ("receipt", false),
+        ("security", false),
+        ("transactional", false),
+        ("digest", true),
+        ("marketing", true),
+    ]
+    .map(|(name, unsubscribe)| (name.to_owned(), unsubscribe))
+    .into()
 }
 
 fn lint_files(files: &[(&str, &str)]) -> Vec<LintFinding> {
@@ -145,7 +152,7 @@ fn email_in_a_class_that_allows_unsubscribing_needs_an_unsubscribe_link() {
     assert!(
         unknown_class_findings[0]
             .message
-            .ends_with("configured classes: code, digest, marketing, receipt, transactional"),
+            .ends_with("configured classes: code, digest, marketing, receipt, security, transactional"),
         "{unknown_class_findings:?}"
     );
 }

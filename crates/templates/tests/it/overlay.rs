@@ -121,7 +121,8 @@ fn new_templates_compile_and_pass_the_lint() {
     create_template(&dir, "hello", None).unwrap();
     create_template(&dir, "invoice", Some("receipt")).unwrap();
     create_template(&dir, "login_code", None).unwrap();
-    assert_eq!(lint(&dir, &UnsubscribeByClass::new()), []);
+    let classes = UnsubscribeByClass::from(["code", "receipt"].map(|name| (name.to_owned(), false)));
+    assert_eq!(lint(&dir, &classes), []);
 
     assert_eq!(copy_shared_files(&dir).unwrap().len(), 5);
     let catalog = TemplateCatalog::load_with_built_in(&dir).unwrap();

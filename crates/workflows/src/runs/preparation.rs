@@ -13,7 +13,7 @@ use belfry_core::records::Result;
 use belfry_core::store_format::FormatGate;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
-use belfry_domain::workflow::SendStep;
+use belfry_domain::workflow::{RunEnd, RunError, SendStep};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_templates::RenderErrorKind;
@@ -149,11 +149,11 @@ impl Sends {
     /// Renders the failed step again, because a run stores only its error's code. Returns `None` if it renders now.
     pub(super) async fn describe_render_failure(&self, run: ActiveRun) -> Result<Option<String>> {
         let step = run.state().unfinished_step();
+        let was_refused = run.state().end() == Some(RunEnd::Failed(RunError::Refused));
         let problems = self.probe_send(run, step, None).await?;
-        Ok(problems
-            .into_iter()
-            .find(|problem| unusable_channel_reason(problem).is_none())
-            .map(|problem| problem.detail))
+        Ok(problems.into_iter().find(|problem| unusable_channel_reason(problem).is_none()).map(|problem| {
+            if was_refused { format!("{} {}", problem.pointer, problem.detail) } else { problem.detail }
+        }))
     }
 
     /// Whether the message that `run` would send at `step` exceeds a limit of one of its channels or providers.

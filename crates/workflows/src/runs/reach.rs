@@ -3,7 +3,7 @@
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_domain::ending::{Ending, MissCause, Subject};
-use belfry_domain::workflow::RunId;
+use belfry_domain::workflow::{RunEnd, RunId};
 use belfry_domain::{ChannelKind, Delivery, NotificationId, UnixMs};
 use futures::future::try_join_all;
 
@@ -75,7 +75,7 @@ fn step_findings(run: &RunView, format_time: FormatTime<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for step in steps.iter().filter(|step| step.kind == "send" && run.state.inherited_from(step.step).is_none()) {
         if let ending @ Some(_) = run.state.outcome(step.step).and_then(|outcome| Subject::Step(outcome).ending()) {
-            findings.push(Finding { ending, sentence: format!("{}.", step.sentence) });
+            findings.push(Finding { ending, sentence: format!("Step {}.", step.sentence) });
         }
     }
     let ending = run.state.end().and_then(|end| Subject::RemainingSteps(end).ending());
@@ -85,8 +85,8 @@ fn step_findings(run: &RunView, format_time: FormatTime<'_>) -> Vec<Finding> {
             Some(index) => steps.iter().find(|step| step.step == index),
             None => steps.iter().rfind(|step| step.outcome != "not_reached"),
         };
-        let sentence =
-            last_step.map_or_else(|| format!("The run is {}.", run.state_name), |step| format!("{}.", step.sentence));
+        let sentence = last_step
+            .map_or_else(|| format!("The run is {}.", run.state_name), |step| format!("Step {}.", step.sentence));
         findings.push(Finding { ending, sentence });
     }
     findings
@@ -106,13 +106,31 @@ impl Runs {
     ) -> Result<Vec<RunView>> {
         // The runs that continue a batch are read through the person's first run.
         runs.retain(|run| run.id == RunId::new(run.trigger, &run.recipient));
-        let reads = Vec::from_iter(runs.iter().map(|run| self.person_findings(owner, run.clone(), format_time)));
-        let findings = try_join_all(reads).await?;
-        for (run, findings) in runs.iter_mut().zip(findings) {
-            run.unreached = summarize(&findings);
+        let reads = Vec::from_iter(runs.iter().map(|run| self.why_unreached(owner, run, format_time)));
+        let reasons = try_join_all(reads).await?;
+        for (run, unreached) in runs.iter_mut().zip(reasons) {
+            run.unreached = unreached;
         }
         runs.retain(|run| run.unreached.is_none() == reached);
         Ok(runs)
+    }
+
+    /// Returns `None` if the person was reached.
+    async fn why_unreached(
+        &self,
+        owner: &Owner,
+        run: &RunView,
+        format_time: FormatTime<'_>,
+    ) -> Result<Option<Unreached>> {
+        let Some(mut unreached) = summarize(&self.person_findings(owner, run.clone(), format_time).await?) else {
+            return Ok(None);
+        };
+        if matches!(unreached.kind, UnreachedKind::Pending | UnreachedKind::Missed(MissCause::NoAddress))
+            && self.sends.recipients.get_recipient(owner, &run.recipient).await?.is_none()
+        {
+            unreached.reason.insert_str(0, "No recipient is stored with this id. ");
+        }
+        Ok(Some(unreached))
     }
 
     /// Returns the findings of a person's first run, and of the runs that continue its batches.
@@ -132,6 +150,10 @@ impl Runs {
                         None => findings.push(self.finding_after_expiry(owner, run.id, step).await?),
                     }
                 }
+            }
+            // Only a single run's view has the details of a failure.
+            if matches!(run.state.end(), Some(RunEnd::Failed(_))) {
+                run = Box::pin(self.get_run(owner, run.id)).await?.unwrap_or(run);
             }
             findings.extend(step_findings(&run, format_time));
             let handed_on_to = (!run.continued_in.is_empty()).then(|| run.id.for_item(trigger));

@@ -43,7 +43,8 @@ pub struct RunView {
     pub continued_in: Vec<RunId>,
     /// By step. Only [`Runs::get_run`] loads them, from the notifications that are still on record.
     pub skipped_channels: BTreeMap<u8, SkippedChannels>,
-    /// The file, line and variable of a `render_failed`, never a value. Only [`Runs::get_run`] loads it.
+    /// The file, line and variable of a `render_failed`, or the field of a `refused`, never a value.
+    /// Only [`Runs::get_run`] loads it.
     pub render_problem: Option<String>,
     /// Whether its open wait has no deadline yet, because the awaited message has not left.
     pub is_wait_held: bool,
@@ -166,7 +167,7 @@ impl Runs {
                 view.skipped_channels.insert(step, origin.skipped_channels);
             }
         }
-        if view.state.end() == Some(RunEnd::Failed(RunError::RenderFailed)) {
+        if matches!(view.state.end(), Some(RunEnd::Failed(RunError::RenderFailed | RunError::Refused))) {
             let diagnosis = async {
                 load_step_data(&self.records, &mut run).await?;
                 self.sends.describe_render_failure(run).await

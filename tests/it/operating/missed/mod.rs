@@ -47,7 +47,8 @@ impl Installation {
         let relay = runtime.block_on(SmtpStub::start(SmtpScript::default()));
         // A jump of the clock looks like a stall, and a scenario's broker stops before its server.
         let config = format!(
-            "[alerts]\ninterval = '200ms'\nafter = '0s'\nmute = ['worker_stalled', 'store_away', 'flow_troubled']\n\
+            "[alerts]\ninterval = '200ms'\nafter = '0s'\n\
+             mute = ['worker_stalled', 'store_away', 'lane_stuck', 'flow_troubled']\n\
              to.ops = {{ provider = 'relay', address = 'ops@example.com' }}\n\
              [providers.relay]\nkind = 'smtp'\nurl = '{{relay}}'\nfrom = 'shop@example.com'\n{config}"
         );

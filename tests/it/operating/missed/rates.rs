@@ -99,7 +99,7 @@ fn late_bounces_are_counted_without_an_alert_and_expire_with_their_range() {
 fn a_key_sees_only_its_own_misses_and_tests_raise_no_alert() {
     let site = Installation::new("");
     let keys = ["acme", "other"].map(|tenant| {
-        let request = json!({"name": tenant, "tenant": tenant, "environment": "test", "permissions": ["send", "read"]});
+        let request = json!({"name": tenant, "tenant": tenant, "environment": "test", "can": ["send", "read"]});
         site.post("/v1/keys", &request)["key"].as_str().unwrap().to_owned()
     });
     let group_count = |key: &str| {

@@ -47,7 +47,7 @@ fn one_channel_reaches_a_person_and_the_others_are_listed_with_a_reason() {
     );
     expect_people(&site, &trigger, true, &["ann", "bob"]);
     site.expect_reported("", "");
-    assert_eq!(site.server.call("GET", &format!("{trigger}/runs?reached=no"), None, None).0, 422);
+    assert_eq!(site.server.call("GET", &format!("{trigger}/runs?reached=no"), None, None).0, 400);
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn status_names_the_commands_that_find_the_misses() {
     );
     site.expect_reported("1 no_address, 1 suppressed", "");
     let run = |arguments: &str| {
-        let env = [("BELFRY_URL", &*site.server.url()), ("BELFRY_API_KEY", KEY)];
+        let env = [("BELFRY_SERVER", &*site.server.url()), ("BELFRY_API_KEY", KEY)];
         stdout_of(&mut belfry_command(site.server.dir.path(), &Vec::from_iter(arguments.split(' ')), &env))
     };
     let status = run("status");
@@ -111,4 +111,17 @@ fn status_names_the_commands_that_find_the_misses() {
     assert!(["ntf_", "bob", "dee", "Suppressed"].iter().all(|text| details.contains(text)), "{details}");
     let report: Value = run("status --output json").parse().unwrap();
     assert_eq!(json!([report["ready"], report["missed"][0]["class"]]), json!([true, "receipt"]));
+}
+
+#[test]
+fn the_reason_names_a_missing_profile_and_a_refused_field() {
+    let site = Installation::new("");
+    site.server.put("/v1/recipients/bob", &json!({"phone": "+12025550199"}));
+    site.post("/v1/topics/school/subscribers", &json!({"add": ["bob", "nobody"]}));
+    let notice = json!({"class": "security", "content": {"subject": "Lockdown", "text": "Stay inside."}});
+    let trigger =
+        format!("/v1/triggers/{}", site.post("/v1/topics/school/notifications", &notice)["id"].as_str().unwrap());
+    expect_people(&site, &trigger, false, &["bob missed run_failed", "nobody pending"]);
+    let list = site.server.get(&format!("{trigger}/runs?reached=false")).to_string();
+    assert!(list.contains("/content/sms is required") && list.contains("No recipient is stored"), "{list}");
 }

@@ -17,6 +17,11 @@ fn in_hours(hours: i64) -> String {
     (Timestamp::now() + SignedDuration::from_hours(hours)).to_string()
 }
 
+fn push_to(marker: &str) -> Value {
+    let token = format!("{marker}-{}", "a".repeat(140));
+    json!({"channels": ["fcm"], "to": {"devices": [{"kind": "fcm", "token": token}]}})
+}
+
 fn broadcast_request(fields: Value) -> Value {
     with(json!({"name": "invoices", "notification": {"class": "receipt", "template": "welcome"}}), fields)
 }
@@ -78,7 +83,7 @@ pub(super) fn full_cap() -> Installation {
 
 pub(super) fn dead_device() -> Installation {
     let site = Installation::new("");
-    site.wait_for(&site.send(json!({"channels": ["fcm"], "to": {"fcm": "sim-gone-token"}})), "/state", "bounced");
+    site.wait_for(&site.send(push_to("sim-gone")), "/state", "bounced");
     site
 }
 
@@ -181,7 +186,7 @@ pub(super) fn rejected_rows() -> Installation {
         {"id": "1", "recipient": "ann", "name": "Ben"},
         {"id": "2", "recipient": "nobody", "name": "Cy"},
     ]);
-    site.wait_for(&start_broadcast(&site, json!({}), &rows), "/counts/refused", 1);
+    site.wait_for(&start_broadcast(&site, json!({}), &rows), "/progress/refused", 1);
     site
 }
 
@@ -200,7 +205,7 @@ pub(super) fn outbox_fallback() -> Installation {
     let site = Installation::new(&format!("{REAL_EMAIL}[channels.fcm]\nproviders = ['outbox']"));
     site.wait_for(&site.send(json!({"channels": ["sms"], "to": {"phone": "+12025550199"}})), "/state", "accepted");
     // A route to the outbox is deliberate.
-    site.wait_for(&site.send(json!({"channels": ["fcm"], "to": {"fcm": "a-token"}})), "/state", "accepted");
+    site.wait_for(&site.send(push_to("working")), "/state", "accepted");
     site
 }
 

@@ -166,12 +166,23 @@ fn concurrent_joins_of_a_batch_violate_no_guarantee() {
     }
 }
 
+/// The seed chooses which store call of a fan-out fails. Random faults rarely hit the one that creates the runs.
+fn fan_out_with_one_store_error(seed: u64, bug: Option<Bug>) -> WorkflowPlan {
+    let mut plan = WorkflowPlan::new(2, 1, vec![PlannedTrigger::large("comment", TRIGGER_TIME)]);
+    let points = (1..).zip(list_interruption_points(plan.clone()));
+    let mut calls = points.filter(|(_, point)| *point == Point::BeforeCall);
+    plan.interruption = calls.nth(usize::try_from(seed).unwrap()).map(|(number, _)| (number, Interruption::Error));
+    plan.run.bug = bug;
+    plan
+}
+
 #[test]
 fn every_injected_workflow_bug_is_found() {
     for InjectedBug { bug, rule, .. } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
         let build_plan = match bug {
             Bug::BatchWrittenWithoutVersionCheck => WorkflowPlan::concurrent_joins,
+            Bug::FanOutAdvancedFirst => fan_out_with_one_store_error,
             Bug::FailoverUnnoticed => lost_writes::random_plan,
             _ => WorkflowPlan::random,
         };
