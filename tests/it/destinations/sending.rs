@@ -111,6 +111,7 @@ fn workflows_topics_broadcasts_and_digests_reach_a_chat() {
         digest_window = '1h'\ndigest_max_items = 2\n",
     );
     add_chat(&server, &stub, "team", "team");
+    server.put("/v1/recipients/bob", &json!({"name": "Bob"}));
     let steps = json!([{"name": "post", "send": {"template": "welcome", "channels": ["chat"]}}]);
     server.put("/v1/workflows/greet", &json!({"class": "receipt", "steps": steps}));
     let trigger = json!({"to": {"recipients": ["ann", "bob"]}, "data": {"sender": "Acme", "name": "Zoe"}});

@@ -105,11 +105,13 @@ impl Bug {
     const fn first_seed(self) -> u64 {
         match self {
             Self::NoHoldAfterRestore | Self::RestoredWaitGoesOn => 2,
-            Self::SplitTransaction | Self::ErasureNotReplayed => 3,
+            Self::ErasureNotReplayed => 3,
             Self::ReplacedWithoutCommit | Self::UnmarkedItems | Self::WorkBeforeReplay => 5,
             Self::SequenceWrittenWithoutVersionCheck => 6,
-            Self::ReservationPerAttempt | Self::RunWrittenWithoutVersionCheck => 7,
+            Self::RunWrittenWithoutVersionCheck => 7,
+            Self::FanOutAdvancedFirst | Self::ReservationPerAttempt => 8,
             Self::NoFence => 9,
+            Self::SplitTransaction => 11,
             Self::ExpiredLeaseIsNotSent | Self::ReplacedAlthoughChanged => 12,
             Self::BatchWrittenWithoutVersionCheck => 14,
             Self::NoAttemptMark => 24,

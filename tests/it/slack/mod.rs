@@ -96,7 +96,7 @@ impl Fixture {
 /// Ends in the section of the Slack app.
 fn config(slack: &str, receiver: &str) -> String {
     format!(
-        "[classes.receipt]\nretry.base = '10ms'\n[channels.chat]\nproviders = ['hooks', 'slack']\n\
+        "[classes.receipt]\nretry = {{ base = '10ms', cap = '100ms' }}\n[channels.chat]\nproviders = ['hooks', 'slack']\n\
          [classes.transactional]\nguarantee = 'at_most_once'\nresend_limit = 0\nretry.base = '10ms'\n\
          [providers.hooks]\nkind = 'chat'\norigins.slack = ['{receiver}']\n\
          [transports.t]\nurl = '{receiver}'\ncredentials_file = '{{dir}}/key'\n\

@@ -43,7 +43,7 @@ impl TwilioApp {
         let runtime = Runtime::new().unwrap();
         let twilio = HttpStub::start(&runtime);
         let config = format!(
-            "[http]\npublic_url = '{PUBLIC_URL}'\n[classes.receipt.retry]\nbase = '100ms'\n\
+            "[http]\npublic_url = '{PUBLIC_URL}'\n[classes.receipt.retry]\nbase = '100ms'\ncap = '200ms'\n\
              [channels.sms]\nproviders = ['texts']\n\
              [providers.texts]\nkind = 'twilio'\nurl = '{}'\naccount_sid = '{ACCOUNT_SID}'\nauth_token_file = '{{dir}}/token'\n\
              from = '{MAIN_SENDER}'\ncountries = ['SE', 'US']\nmax_segments = 1\n\

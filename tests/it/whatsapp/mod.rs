@@ -74,7 +74,7 @@ fn config(api: &HttpStub, provider: &str, sections: &str) -> String {
         "kind = 'whatsapp'\n{common}\naccess_token_file = {file}\napp_secret_file = {file}\nverify_token_file = {file}"
     );
     format!(
-        "[http]\npublic_url = '{PUBLIC_URL}'\n[classes.receipt.retry]\nbase = '1ms'\n\
+        "[http]\npublic_url = '{PUBLIC_URL}'\n[classes.receipt.retry]\nbase = '1ms'\ncap = '100ms'\n\
          [channels.whatsapp]\nproviders = ['{provider}']\n[channels.sms]\nproviders = ['texts']\n\
          [providers.texts]\nkind = 'twilio'\n{twilio}\n[providers.twilio]\nkind = 'twilio_whatsapp'\n{twilio}\n\
          [providers.meta]\n{meta}\nphone_number_id = '1001'\nfrom = '{TWILIO_SENDER}'\n\

@@ -168,10 +168,9 @@ fn concurrent_joins_of_a_batch_violate_no_guarantee() {
 
 /// The seed chooses which store call of a fan-out fails. Random faults rarely hit the one that creates the runs.
 fn fan_out_with_one_store_error(seed: u64, bug: Option<Bug>) -> WorkflowPlan {
-    let mut plan = WorkflowPlan::new(2, 1, vec![PlannedTrigger::large("comment", TRIGGER_TIME)]);
-    let points = (1..).zip(list_interruption_points(plan.clone()));
-    let mut calls = points.filter(|(_, point)| *point == Point::BeforeCall);
-    plan.interruption = calls.nth(usize::try_from(seed).unwrap()).map(|(number, _)| (number, Interruption::Error));
+    let trigger = PlannedTrigger { topics: vec!["team"], ..PlannedTrigger::new("comment", TRIGGER_TIME) };
+    let mut plan = WorkflowPlan::new(2, 1, vec![trigger]);
+    plan.interruption = Some((usize::try_from(seed).unwrap(), Interruption::Error));
     plan.run.bug = bug;
     plan
 }
