@@ -42,6 +42,10 @@ config: |
   code.resend_limit = 8
   security.resend_limit = 8
 
+  # A required class, so that no opt-out blocks a password reset that arrives over SMTP.
+  [integrations.smtp]
+  class = "receipt"
+
   [channels.email]
   providers = ["main"]
 

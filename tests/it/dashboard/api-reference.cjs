@@ -76,7 +76,8 @@ async function checkOrder(page) {
     "#tag/notifications",
   );
   assert.equal(operations[0], "#tag/notifications/POST/v1/notifications");
-  assert.equal(operations.at(-2), "#tag/notifications/POST/v1/cancellations");
+  assert.equal(operations.at(-3), "#tag/notifications/POST/v1/cancellations");
+  assert.equal(operations.at(-2), "#tag/notifications/GET/v1/missed");
   assert.equal(operations.at(-1), "#tag/notifications/GET/v1/engagement");
   assert.equal(
     links.findLast((hash) => hash.startsWith("#tag-group/")),
