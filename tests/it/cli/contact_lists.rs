@@ -270,6 +270,37 @@ fn repeated_rows_are_reported_by_line_and_each_answer_sends_a_row_once() {
 }
 
 #[test]
+fn conflicting_rows_are_sent_once_however_the_file_is_edited() {
+    let importer = Importer::start();
+    // Each upload has its orders, and the number of rows that are accepted, recognised and reported as differing.
+    let cases = [
+        [("10", [1, 0, 0]), ("20 20 10", [1, 1, 0]), ("30 10 20", [1, 2, 0])],
+        [("10", [1, 0, 0]), ("20 11", [0, 0, 2]), ("20 10", [1, 1, 0])],
+        [("10 20", [2, 0, 0]), ("21 10", [0, 1, 1]), ("20", [0, 0, 1])],
+        [("missing 20", [1, 0, 0]), ("20", [0, 1, 0]), ("10 20", [1, 1, 0])],
+    ];
+    let row = |order: &str| {
+        let data = if order == "missing" { json!({}) } else { json!({"order": order}) };
+        json!({"id": "pat", "to": {"email": "pat@example.com"}, "data": data})
+    };
+    for (case, uploads) in cases.into_iter().enumerate() {
+        let name = format!("case-{case}");
+        let broadcast = importer.json(&["broadcast", "create", "--name", &name, "--template", "order_shipped"]);
+        let id = broadcast["id"].as_str().unwrap();
+        for (upload, (orders, expected)) in uploads.iter().enumerate() {
+            let rows = Value::from_iter(orders.split(' ').map(row));
+            std::fs::write(importer.dir.path().join("list.json"), rows.to_string()).unwrap();
+            importer.json(&["broadcast", "upload", id, "list.json", "--conflicting-rows", "include"]);
+            importer.json(&["broadcast", "start", id]);
+            run(importer.dir.path(), &["broadcast", "watch", id], &[]);
+            let progress = importer.json(&["broadcast", "show", id])["progress"].take();
+            let counts = ["accepted", "repeats", "differing"].map(|count| progress[count].as_u64().unwrap());
+            assert_eq!(counts, *expected, "upload {upload} of {name}: {progress}");
+        }
+    }
+}
+
+#[test]
 fn a_used_name_accepts_the_same_rows_and_refuses_others() {
     let importer = Importer::start();
     let send = |file: &str| {

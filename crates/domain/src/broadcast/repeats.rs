@@ -20,12 +20,17 @@ pub struct FirstStart {
 }
 
 impl Broadcast {
+    /// Whether a row of any upload may have been accepted.
+    #[must_use]
+    pub const fn was_fanned_out(&self) -> bool {
+        self.fence > 0
+    }
+
     /// Returns what to store as `first_start` when the broadcast is started now.
     #[must_use]
     pub fn first_start_as_of(&self, now: UnixMs) -> FirstStart {
         let due_at = |at: UnixMs| self.plan.starts_at.map_or(at, |starts_at| starts_at.max(at));
-        let was_fanned_out = self.fence > 0;
-        if was_fanned_out {
+        if self.was_fanned_out() {
             self.first_start.unwrap_or(FirstStart { at: due_at(self.created_at), upload: 0 })
         } else {
             FirstStart { at: due_at(now), upload: self.audience.map_or(0, |audience| audience.upload_number) }

@@ -17,6 +17,7 @@ mod redaction;
 pub mod request;
 pub mod results;
 pub mod row;
+mod row_numbers;
 pub mod row_service;
 mod rule_check;
 mod send_times;

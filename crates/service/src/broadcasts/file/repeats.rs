@@ -11,7 +11,6 @@ use belfry_request::json::parse;
 use belfry_request::object::members;
 use belfry_tables::{Options, RowChoice, RowQuestion};
 
-use super::row_ids::RowIdDeriver;
 use super::warnings::{AudienceWarning, Warnings};
 use crate::broadcasts::recipient_name::name_in_columns;
 use crate::broadcasts::row::AudienceRow;
@@ -70,12 +69,11 @@ pub(crate) enum RowVerdict {
 /// The rows that have one id.
 struct IdUse {
     first_line: u64,
-    message_count: u64,
+    message_count: usize,
 }
 
 pub(crate) struct RepeatFinder {
     options: Options,
-    row_ids: RowIdDeriver,
     inputs: MessageInputs,
     /// The first hashes, so that a small file needs no filter.
     first_hashes: HashSet<u64>,
@@ -92,10 +90,9 @@ pub(crate) struct RepeatFinder {
 }
 
 impl RepeatFinder {
-    pub fn new(options: Options, row_ids: RowIdDeriver, inputs: MessageInputs) -> Self {
+    pub fn new(options: Options, inputs: MessageInputs) -> Self {
         Self {
             options,
-            row_ids,
             inputs,
             first_hashes: HashSet::new(),
             filter: Vec::new(),
@@ -164,7 +161,7 @@ impl RepeatFinder {
         let id_use = self.ids.get(&id);
         if let Some(id_use) = id_use.filter(|_| !is_new) {
             let copies_first = self.messages.get(&message) == Some(&id_use.first_line);
-            if copies_first && row.line - id_use.first_line <= MAX_COPY_DISTANCE {
+            if copies_first && !self.may_rename_rows() && row.line - id_use.first_line <= MAX_COPY_DISTANCE {
                 return RowVerdict::Keep;
             }
             self.warnings.add("", row.line, COPY_WARNING);
@@ -186,11 +183,17 @@ impl RepeatFinder {
         self.messages.entry(message).or_insert(row.line);
         let id_use = self.ids.entry(id).or_insert(IdUse { first_line: row.line, message_count: 0 });
         id_use.message_count += 1;
-        // An id from the row's content would send a corrected row again when the file is uploaded again.
-        match id_use.message_count {
-            1 => RowVerdict::Keep,
-            number => RowVerdict::Rename(self.row_ids.derive(&format!("message {number}"), &row.id)),
-        }
+        RowVerdict::Keep
+    }
+
+    /// Whether any id has several messages to send. Call it after the second pass.
+    pub fn has_included_conflicts(&self) -> bool {
+        self.ids.values().any(|id_use| id_use.message_count > 1)
+    }
+
+    /// Returns the number of messages to send for the row's id. Call it after the second pass.
+    pub fn message_count(&self, row: &AudienceRow) -> usize {
+        self.ids.get(&self.hash(&row.id)).map_or(1, |id_use| id_use.message_count)
     }
 
     /// Warns of the row, and returns what the user has chosen for its kind.

@@ -43,7 +43,7 @@ impl RowIdDeriver {
 
     /// Derives a row's id from its address. The id is a keyed hash that differs between broadcasts, because it becomes
     /// the notification's `reference`, which is shown unmasked.
-    pub(super) fn derive(&self, field: &str, normalized_address: &str) -> String {
+    pub(crate) fn derive(&self, field: &str, normalized_address: &str) -> String {
         let parts = ["audience row", self.broadcast_id.as_str(), field, normalized_address].map(str::as_bytes);
         hex(&self.secret.hash(&parts)[..16])
     }

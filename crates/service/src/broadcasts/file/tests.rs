@@ -176,7 +176,7 @@ fn the_first_of_two_addresses_is_used_and_a_code_loses_its_apostrophe() {
 
 #[test]
 fn repeats_are_found_at_any_distance_without_tracking_the_other_rows() {
-    let mut finder = RepeatFinder::new(Options::default(), row_id_deriver(1, "sale", &[]), MessageInputs::default());
+    let mut finder = RepeatFinder::new(Options::default(), MessageInputs::default());
     let row = |line: u64| {
         valid_row(line, &(if line > 60_000 { line - 30_000 } else { line }).to_string(), MIA_TO_JSON, "{}").unwrap()
     };

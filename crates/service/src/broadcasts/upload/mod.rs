@@ -1,6 +1,8 @@
 //! Streaming upload of an audience. Rows are stored in chunks under the upload's number as they arrive. Chunks written
 //! by a failed upload are never used and are deleted.
 
+mod recheck;
+
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, MAX_CHUNK_BYTES};
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
@@ -10,11 +12,10 @@ use belfry_domain::broadcast::{Audience, Broadcast, BroadcastError, MAX_REPORTED
 use belfry_request::fields::FieldProblem;
 use belfry_tables::Options;
 
+use self::recheck::Pass;
 use super::columns::{ColumnUse, describe_columns};
-use super::file::{
-    AudienceReader, AudienceReport, AudienceWarning, OptOutFilter, RepeatFinder, RowIdDeriver, RowVerdict, SCHEMA,
-};
-use super::row::{AudienceRow, BroadcastContent, decode_chunk};
+use super::file::{AudienceReader, AudienceReport, AudienceWarning, OptOutFilter, RepeatFinder, RowIdDeriver, SCHEMA};
+use super::row::{AudienceRow, BroadcastContent};
 use super::stored_audience::RecipientFilter;
 use super::upload_notes::{NotesKey, SelectionProgress, UploadNotes};
 use super::workbook::{WorkbookPermit, WorkbookStream};
@@ -63,7 +64,8 @@ pub struct AudienceUpload<'d> {
     chunk_buffer: String,
     rows_in_chunk: usize,
     chunk_count: u32,
-    /// The number of chunks that [`Self::recheck_next_chunk`] has checked.
+    pass: Pass,
+    /// The number of chunks that have been through `pass`.
     checked_chunk_count: u32,
     row_count: u64,
     unreadable_row_count: u64,
@@ -100,21 +102,6 @@ fn suggest_field(name: &String) -> Option<(String, String)> {
     suggestion.filter(|suggestion| suggestion != name).map(|suggestion| (name.clone(), suggestion.to_owned()))
 }
 
-/// Returns the encoded rows that remain of a chunk, which cannot be empty.
-fn apply_verdicts(rows: &[AudienceRow], verdicts: &[RowVerdict]) -> Vec<String> {
-    let mut lines = Vec::from_iter(rows.iter().zip(verdicts).filter_map(|(row, verdict)| match verdict {
-        RowVerdict::Remove => None,
-        RowVerdict::Rename(id) if row.removal_reason().is_none() => {
-            Some(AudienceRow { id: id.clone(), ..row.clone() }.encode())
-        }
-        RowVerdict::Keep | RowVerdict::Rename(_) => Some(row.encode()),
-    }));
-    if lines.is_empty() {
-        lines.extend(rows.first().map(|first| AudienceRow::opted_out(first.line).encode()));
-    }
-    lines
-}
-
 impl BroadcastService {
     /// Starts an upload. Returns `None` if the broadcast does not exist.
     ///
@@ -147,7 +134,7 @@ impl BroadcastService {
             broadcast_id: id,
             upload_number: upload.number,
             reserved_chunk_count: upload.reserved_chunks,
-            repeats: RepeatFinder::new(options.clone(), row_id_deriver.clone(), message_inputs),
+            repeats: RepeatFinder::new(options.clone(), message_inputs),
             reader: AudienceReader::new(options, row_id_deriver).with_opt_outs(opt_outs),
             content,
             is_required: policy.is_required(&broadcast.class),
@@ -156,6 +143,7 @@ impl BroadcastService {
             chunk_buffer: String::new(),
             rows_in_chunk: 0,
             chunk_count: 0,
+            pass: Pass::RemoveRows,
             checked_chunk_count: 0,
             row_count: 0,
             unreadable_row_count: 0,
@@ -216,55 +204,7 @@ impl AudienceUpload<'_> {
     /// Returns the memory that the opted-out and repeated rows take.
     #[must_use]
     pub fn tracked_bytes(&mut self) -> usize {
-        self.reader.opt_outs().memory_bytes() + self.repeats.memory_bytes()
-    }
-
-    /// Checks the next stored chunk again, since a row can come before the one that opts out, or that shows its column
-    /// to be about consent, or that repeats it. Returns false if none is left.
-    async fn recheck_next_chunk(&mut self) -> Result<bool, UploadError> {
-        self.write_chunk().await?;
-        let is_needed = self.reader.opt_outs().must_check_earlier_rows() || self.repeats.needs_second_pass();
-        if !is_needed || self.checked_chunk_count == self.chunk_count {
-            return Ok(false);
-        }
-        let store = &self.service.store;
-        let chunk_id = ChunkId {
-            broadcast: self.broadcast_id,
-            upload_number: self.upload_number,
-            chunk_index: self.checked_chunk_count,
-        };
-        let mut verdicts = None;
-        // The swap fails if an erasure has changed the chunk. That leaves each row in its place, so the verdicts still hold.
-        loop {
-            let stored =
-                store.get_rows(chunk_id).await?.ok_or(UploadError::Refused(BroadcastError::UploadSuperseded))?;
-            let rows = decode_chunk(&stored)?;
-            let verdicts = verdicts.get_or_insert_with(|| Vec::from_iter(rows.iter().map(|row| self.recheck_row(row))));
-            if verdicts.iter().all(|verdict| *verdict == RowVerdict::Keep) {
-                break;
-            }
-            let lines = apply_verdicts(&rows, verdicts);
-            // A shorter chunk means that the swap was applied, although its reply was lost.
-            let is_applied = rows.len() < verdicts.len();
-            if is_applied || store.swap_rows(chunk_id, &stored, &lines.join("\n")).await? {
-                self.row_count -= (verdicts.len() - if is_applied { rows.len() } else { lines.len() }) as u64;
-                break;
-            }
-        }
-        self.checked_chunk_count += 1;
-        Ok(true)
-    }
-
-    fn recheck_row(&mut self, row: &AudienceRow) -> RowVerdict {
-        let opt_outs = self.reader.opt_outs();
-        if opt_outs.is_duplicate(row) {
-            opt_outs.warn_of_duplicate(row);
-            RowVerdict::Remove
-        } else if opt_outs.is_undecided(row) {
-            RowVerdict::Remove
-        } else {
-            self.repeats.check(row, opt_outs.destination_hash(row))
-        }
+        self.reader.opt_outs().memory_bytes() + self.repeats.memory_bytes() + self.pass.memory_bytes()
     }
 
     /// Completes the upload and makes it the broadcast's audience.
