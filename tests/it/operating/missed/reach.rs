@@ -51,6 +51,38 @@ fn one_channel_reaches_a_person_and_the_others_are_listed_with_a_reason() {
 }
 
 #[test]
+fn messages_that_expire_behind_a_rate_limit_are_reported() {
+    for uses_topic in [false, true] {
+        let site = Installation::new(
+            "[channels.email]\nproviders = ['slow']\n[classes.receipt]\nexpiry = '2s'\n\
+             [providers.slow]\nkind = 'smtp'\nurl = '{relay}'\nfrom = 'shop@example.com'\n\
+             rate_limit = { rate = 1, per = '3s', burst = 1 }\n",
+        );
+        let people = ["bob", "cy", "dee", "eve"];
+        for id in people {
+            site.server.put(&format!("/v1/recipients/{id}"), &json!({"email": format!("{id}@example.com")}));
+        }
+        let trigger = if uses_topic {
+            site.post("/v1/topics/school/subscribers", &json!({"add": people}));
+            let notice = json!({"class": "receipt", "template": "welcome"});
+            format!("/v1/triggers/{}", site.post("/v1/topics/school/notifications", &notice)["id"].as_str().unwrap())
+        } else {
+            site.define("receipt", &[send_step(&["email"])]);
+            site.trigger(json!({"to": {"recipients": people}}))
+        };
+        let expired_count = wait_with_progress("everyone is reached or listed as expired", TIMEOUT, || {
+            let list = site.server.get(&format!("{trigger}/runs?reached=false"));
+            let runs = list["data"].as_array().unwrap();
+            let expired_count = runs.iter().filter(|run| run["unreached"]["cause"] == "expired").count();
+            let subjects = site.relay.messages().into_iter().filter_map(|email| email.header("Subject"));
+            let sent_count = subjects.filter(|subject| !subject.starts_with("[Belfry]")).count();
+            if sent_count + expired_count == people.len() { Ok(expired_count) } else { Err(list) }
+        });
+        site.expect_reported(&format!("{expired_count} expired"), "expired slow");
+    }
+}
+
+#[test]
 fn a_waiting_run_is_pending_and_a_cancelled_one_was_not_wanted() {
     let site = Installation::new("");
     site.define("receipt", &[json!({"name": "later", "delay": {"duration": "1h"}}), send_step(&["email"])]);
