@@ -164,3 +164,19 @@ fn every_route_refuses_another_tenants_domain_but_still_recognises_a_retry() {
     item["key"] = "item".into();
     assert_refused("POST", "/v1/notifications/batch", &json!({"items": [item]}));
 }
+
+#[test]
+fn a_brand_may_use_its_providers_address_until_that_changes() {
+    let (server, stub) = start_with_smtp_stub("", &[]);
+    server.put("/v1/brands/acme", &json!({"name": "Acme", "from": "shop@example.com"}));
+    let request = welcome_request("ann@example.com", "acme");
+    expect_final_state(&server, &server.send("first", &request), "accepted");
+    assert_eq!(stub.messages()[0].header("From").unwrap().replace('"', ""), "Acme <shop@example.com>");
+
+    server.reload(&provider_config(&stub).replace("shop@", "hello@"));
+    let (status, response) = server.call("POST", "/v1/notifications", Some("second"), Some(&request));
+    assert!(status == 422 && response.to_string().contains("the current `from` address"), "{response}");
+    server.put("/v1/brands/acme", &json!({"name": "Acme"}));
+    expect_final_state(&server, &server.send("second", &request), "accepted");
+    assert!(stub.messages()[1].header("From").unwrap().contains("hello@example.com"));
+}

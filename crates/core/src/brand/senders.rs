@@ -61,7 +61,10 @@ impl AllowedSenders {
         }
         let domain = domain_of(from);
         let is_allowed = domain.is_some() && self.grants_for_tenant(tenant).any(|grant| grant.domain == domain);
-        (!is_allowed).then_some("must be on a domain that the operator allows for this tenant (senders.<name>.domain)")
+        (!is_allowed).then_some(
+            "must be on a domain that the operator allows for this tenant (senders.<name>.domain), or be the current \
+             `from` address of an email provider",
+        )
     }
 
     /// Returns an error message if the tenant may not use the brand's `sms_from`.

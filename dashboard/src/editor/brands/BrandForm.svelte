@@ -29,7 +29,7 @@
     logo_url: "An https URL. Emails show the image 36 pixels high.",
     color: "For buttons and links, such as #0f766e.",
     footer: "Plain text below every email, such as a postal address.",
-    from: "Such as Acme <hello@acme.example>. Use your provider’s own address, or one on an allowed domain.",
+    from: "Leave it empty to follow your provider’s sender. Otherwise use its current address, or an allowed domain.",
     reply_to: "Where replies to emails go.",
     sms_from: "An allowed number or name.",
     data: "A JSON object, which templates read as belfry.brand.data.",
