@@ -1,8 +1,7 @@
 //! Crashes the node before and after each store call of one workflow, and generates the workflow section of
 //! `docs/guarantees.md` from the results.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,13 +11,13 @@ use super::cluster::{WorkflowCluster, expect_ready};
 use super::faults::Interruption;
 use super::oracle::Oracle;
 use super::plan::{PlannedTrigger, WorkflowPlan};
-use super::{BUGS, assert_no_violations, list_interruption_points};
+use super::{assert_no_violations, list_interruption_points};
 use crate::sim::executor::WORLD;
 use crate::sim::scenario::{SimRun, owner};
 
 const TRIGGER_KEY: &str = "the-comment";
 
-/// The stages at which the node can die, described by what the store holds. Each is a row of the table.
+/// The stages at which the node can die, described by what the store holds.
 const STAGES: [&str; 9] = [
     "before the trigger is durably stored",
     "trigger stored, run not yet created",
@@ -68,31 +67,18 @@ fn crash_at(plan: WorkflowPlan, point: usize) -> Option<(usize, [usize; 4])> {
 
 pub fn render_section() -> String {
     let plan = WorkflowPlan::new(0, 1, vec![PlannedTrigger::new(TRIGGER_KEY, Duration::from_millis(100))]);
-    let mut counts_by_stage: BTreeMap<usize, [BTreeSet<usize>; 4]> = BTreeMap::new();
+    let mut crashed_stages = BTreeSet::new();
     for point in 1..=list_interruption_points(plan.clone()).len() {
         let Some((stage, counts)) = crash_at(plan.clone(), point) else { continue };
-        for (column, count) in counts_by_stage.entry(stage).or_default().iter_mut().zip(counts) {
-            column.insert(count);
-        }
+        assert_eq!(counts, [1; 4], "crash at point {point}: {}", STAGES[stage]);
+        crashed_stages.insert(stage);
+    }
+    for (stage, description) in STAGES.iter().enumerate() {
+        assert!(crashed_stages.contains(&stage), "no crash happened {description}");
     }
     let mut section = String::from(include_str!("guarantees.md"));
-    section.push_str(
-        "\n| the node dies | runs | first notifications | batches with the item | notifications of the batch |\n\
-         |---|---|---|---|---|\n",
-    );
-    for (stage, description) in STAGES.iter().enumerate() {
-        let columns = counts_by_stage.get(&stage).unwrap_or_else(|| panic!("no crash happened {description}"));
-        let cells =
-            columns.each_ref().map(|counts| counts.iter().map(usize::to_string).collect::<Vec<_>>().join(" or "));
-        writeln!(section, "| {description} | {} |", cells.join(" | ")).unwrap();
-    }
     section.push_str(&super::waits::render_table());
     section.push_str(&super::lost_writes::render_table());
     section.push_str(include_str!("guarantees_bugs.md"));
-    section.push_str("\n| Injected bug | What the simulation finds |\n|---|---|\n");
-    let recovery_bugs = super::went_back::BUGS.into_iter().chain(super::went_back::backup::BUGS);
-    for bug in BUGS.into_iter().chain(super::sequences::BUGS).chain(super::waits::BUGS).chain(recovery_bugs) {
-        writeln!(section, "| {} | {} |", bug.description, bug.symptom).unwrap();
-    }
     section + "\n"
 }

@@ -33,75 +33,23 @@ use super::bugs::Bug;
 const DEFAULT_SEED_COUNT: u64 = 30;
 const TRIGGER_TIME: Duration = Duration::from_millis(100);
 
-/// A bug, the rule by which the simulation must find it, and its row in `docs/guarantees.md`.
+/// A bug, and the rule by which the simulation must find it.
 struct InjectedBug {
     bug: Bug,
     rule: Rule,
-    description: &'static str,
-    symptom: &'static str,
 }
 
 const BUGS: [InjectedBug; 10] = [
-    InjectedBug {
-        bug: Bug::KeyPerNode,
-        rule: Rule::OneTrigger,
-        description: "A trigger's id depends on the node that received it",
-        symptom: "one key starts two triggers",
-    },
-    InjectedBug {
-        bug: Bug::FanOutAdvancedFirst,
-        rule: Rule::OneRunPerRecipient,
-        description: "The fan-out moves on although its runs were not stored",
-        symptom: "a recipient has no run",
-    },
-    InjectedBug {
-        bug: Bug::StepIdPerAttempt,
-        rule: Rule::AtMostOnce,
-        description: "A repeated step gives its notification a new id",
-        symptom: "a step notifies twice",
-    },
-    InjectedBug {
-        bug: Bug::AckBeforeCommit,
-        rule: Rule::StepRecordIsAccurate,
-        description: "A step is recorded before its notification is stored",
-        symptom: "a step that is shown as sent has no notification",
-    },
-    InjectedBug {
-        bug: Bug::RunDequeuedWithoutLease,
-        rule: Rule::EveryRunEnds,
-        description: "A run leaves its queue when a worker takes it",
-        symptom: "a run never ends",
-    },
-    InjectedBug {
-        bug: Bug::BatchWrittenWithoutVersionCheck,
-        rule: Rule::EveryRunEnds,
-        description: "Joining a batch overwrites a concurrent change to it",
-        symptom: "an item waits for a batch that does not have it",
-    },
-    InjectedBug {
-        bug: Bug::SplitTransaction,
-        rule: Rule::OneBatch,
-        description: "Closing a batch takes several writes",
-        symptom: "a merged item is in no batch",
-    },
-    InjectedBug {
-        bug: Bug::CancellationNotStored,
-        rule: Rule::CancellationIsEnforced,
-        description: "A cancellation only ends the runs that are waiting",
-        symptom: "a cancelled run sends",
-    },
-    InjectedBug {
-        bug: Bug::ReservationPerAttempt,
-        rule: Rule::ReasonIsAccurate,
-        description: "A repeated throttle step counts again",
-        symptom: "a run is throttled below the limit",
-    },
-    InjectedBug {
-        bug: Bug::FailoverUnnoticed,
-        rule: Rule::StepRecordIsAccurate,
-        description: "Steps are not checked after a failover",
-        symptom: "a notification stays lost",
-    },
+    InjectedBug { bug: Bug::KeyPerNode, rule: Rule::OneTrigger },
+    InjectedBug { bug: Bug::FanOutAdvancedFirst, rule: Rule::OneRunPerRecipient },
+    InjectedBug { bug: Bug::StepIdPerAttempt, rule: Rule::AtMostOnce },
+    InjectedBug { bug: Bug::AckBeforeCommit, rule: Rule::StepRecordIsAccurate },
+    InjectedBug { bug: Bug::RunDequeuedWithoutLease, rule: Rule::EveryRunEnds },
+    InjectedBug { bug: Bug::BatchWrittenWithoutVersionCheck, rule: Rule::EveryRunEnds },
+    InjectedBug { bug: Bug::SplitTransaction, rule: Rule::OneBatch },
+    InjectedBug { bug: Bug::CancellationNotStored, rule: Rule::CancellationIsEnforced },
+    InjectedBug { bug: Bug::ReservationPerAttempt, rule: Rule::ReasonIsAccurate },
+    InjectedBug { bug: Bug::FailoverUnnoticed, rule: Rule::StepRecordIsAccurate },
 ];
 
 /// Runs a plan, and passes the checked result to `inspect`.
@@ -177,7 +125,7 @@ fn fan_out_with_one_store_error(seed: u64, bug: Option<Bug>) -> WorkflowPlan {
 
 #[test]
 fn every_injected_workflow_bug_is_found() {
-    for InjectedBug { bug, rule, .. } in BUGS {
+    for InjectedBug { bug, rule } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
         let build_plan = match bug {
             Bug::BatchWrittenWithoutVersionCheck => WorkflowPlan::concurrent_joins,

@@ -27,19 +27,9 @@ const DEFAULT_SEED_COUNT: u64 = 16;
 /// The cancel key of [`PlannedTrigger::new`].
 const CANCEL_KEY: &str = "document-0";
 
-pub(super) const BUGS: [InjectedBug; 2] = [
-    InjectedBug {
-        bug: Bug::SequenceNotStored,
-        rule: Rule::CancellationIsEnforced,
-        description: "A sequence is compared only with the triggers that have arrived",
-        symptom: "a trigger sends after the cancellation that overtook it",
-    },
-    InjectedBug {
-        bug: Bug::SequenceWrittenWithoutVersionCheck,
-        rule: Rule::CancellationIsEnforced,
-        description: "A lower sequence overwrites a concurrent higher one",
-        symptom: "a stale trigger sends",
-    },
+const BUGS: [InjectedBug; 2] = [
+    InjectedBug { bug: Bug::SequenceNotStored, rule: Rule::CancellationIsEnforced },
+    InjectedBug { bug: Bug::SequenceWrittenWithoutVersionCheck, rule: Rule::CancellationIsEnforced },
 ];
 
 /// Returns the key of the record with the highest sequence, whose writes the injected bugs change.
@@ -168,7 +158,7 @@ fn any_order_leaves_the_same_runs_after_a_crash_at_any_store_call() {
 
 #[test]
 fn every_injected_bug_is_found() {
-    for InjectedBug { bug, rule, .. } in BUGS {
+    for InjectedBug { bug, rule } in BUGS {
         bug.find_seed(DEFAULT_SEED_COUNT, |seed| {
             simulate(random_plan(seed, Some(bug)), |oracle, _| {
                 oracle.violations.iter().any(|(found, _)| *found == rule)

@@ -31,31 +31,11 @@ const DEFAULT_SEED_COUNT: u64 = 16;
 const TRIGGER_TIME: Duration = Duration::from_secs(2);
 const PAYMENT_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(super) const BUGS: [InjectedBug; 4] = [
-    InjectedBug {
-        bug: Bug::RunWrittenWithoutVersionCheck,
-        rule: Rule::EveryRunEnds,
-        description: "A worker overwrites a run that was woken meanwhile",
-        symptom: "a run waits for something that has happened",
-    },
-    InjectedBug {
-        bug: Bug::WakeOnlyAfterFact,
-        rule: Rule::EveryRunEnds,
-        description: "A run is woken only after a click is stored",
-        symptom: "a run waits for a click that is on record",
-    },
-    InjectedBug {
-        bug: Bug::EventNotDeduplicated,
-        rule: Rule::WaitIsAccurate,
-        description: "A repeated event counts as a new one",
-        symptom: "an event ends the wait of a later trigger",
-    },
-    InjectedBug {
-        bug: Bug::FetchKeyPerAttempt,
-        rule: Rule::OneResponse,
-        description: "Each attempt of a fetch has its own key",
-        symptom: "the target cannot recognise a repeat",
-    },
+const BUGS: [InjectedBug; 4] = [
+    InjectedBug { bug: Bug::RunWrittenWithoutVersionCheck, rule: Rule::EveryRunEnds },
+    InjectedBug { bug: Bug::WakeOnlyAfterFact, rule: Rule::EveryRunEnds },
+    InjectedBug { bug: Bug::EventNotDeduplicated, rule: Rule::WaitIsAccurate },
+    InjectedBug { bug: Bug::FetchKeyPerAttempt, rule: Rule::OneResponse },
 ];
 
 fn define(run: &SimRun, cluster: &WorkflowCluster) {
@@ -203,9 +183,7 @@ pub fn render_table() -> String {
             }
         });
     }
-    let mut table = String::from(
-        "\nThe same for a workflow that fetches, sends, waits and branches. No event or click is lost.\n\n",
-    );
+    let mut table = String::from("\nA workflow that fetches, sends, waits and branches loses no event or click:\n\n");
     table += "| the node dies | requests | idempotency keys | arms that send |\n|---|---|---|---|\n";
     for (index, stage) in STAGES.iter().enumerate() {
         let cells = rows[&index].clone().map(|counts| Vec::from_iter(counts).join(" or "));
@@ -234,7 +212,7 @@ fn each_wait_fetch_and_branch_has_one_result_under_random_faults() {
 
 #[test]
 fn every_injected_bug_is_found() {
-    for InjectedBug { bug, rule, .. } in BUGS {
+    for InjectedBug { bug, rule } in BUGS {
         let plans = match bug {
             Bug::WakeOnlyAfterFact => crash_plans(Some(bug)),
             _ => (0..DEFAULT_SEED_COUNT).map(|seed| random_plan(seed, Some(bug))).collect(),

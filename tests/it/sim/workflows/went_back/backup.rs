@@ -18,19 +18,9 @@ use crate::sim::workflows::oracle::{Oracle, Rule};
 use crate::sim::workflows::plan::WorkflowPlan;
 use crate::sim::workflows::{InjectedBug, assert_no_violations};
 
-pub(in crate::sim::workflows) const BUGS: [InjectedBug; 2] = [
-    InjectedBug {
-        bug: Bug::NoHoldAfterRestore,
-        rule: Rule::Delivery,
-        description: "A restored backup is not held",
-        symptom: "a message is sent again",
-    },
-    InjectedBug {
-        bug: Bug::RestoredWaitGoesOn,
-        rule: Rule::WaitIsAccurate,
-        description: "A restore holds only the runs that are due",
-        symptom: "a wait times out after its event",
-    },
+const BUGS: [InjectedBug; 2] = [
+    InjectedBug { bug: Bug::NoHoldAfterRestore, rule: Rule::Delivery },
+    InjectedBug { bug: Bug::RestoredWaitGoesOn, rule: Rule::WaitIsAccurate },
 ];
 
 /// Plays the seed's events for this long, and then stops every node and caller.
@@ -118,7 +108,7 @@ fn a_restored_backup_sends_no_wrong_or_repeated_message() {
 
 #[test]
 fn every_injected_bug_is_found() {
-    for InjectedBug { bug, rule, .. } in BUGS {
+    for InjectedBug { bug, rule } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
         bug.find_seed(DEFAULT_SEED_COUNT, |seed| simulate(seed, Some(bug), is_found));
     }

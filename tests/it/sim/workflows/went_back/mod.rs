@@ -1,7 +1,7 @@
 //! The record store fails over to a standby that lacks a random part of its writes. Before that, invoices are paid,
 //! cancelled or erased, and comments are batched. Afterwards, callers repeat their triggers, and new comments arrive.
 
-pub(super) mod backup;
+mod backup;
 mod watch;
 
 use std::collections::BTreeSet;
@@ -39,37 +39,12 @@ const PAYMENT_TIMEOUT: Duration = Duration::from_secs(25);
 const CUSTOMERS: [&str; 5] = ["pays", "changes", "cancels", "erased", "ignores"];
 const COMMENTS: [&str; 6] = ["a", "b", "c", "d", "late-e", "late-f"];
 
-pub(super) const BUGS: [InjectedBug; 5] = [
-    InjectedBug {
-        bug: Bug::MarkOvertaken,
-        rule: Rule::LossIsReported,
-        description: "A promoted standby advances the mark",
-        symptom: "a loss goes unreported",
-    },
-    InjectedBug {
-        bug: Bug::WorkBeforeReplay,
-        rule: Rule::CancellationIsEnforced,
-        description: "Workers start before the replay",
-        symptom: "a cancelled run sends",
-    },
-    InjectedBug {
-        bug: Bug::EventReplayedAsNew,
-        rule: Rule::WaitIsAccurate,
-        description: "A replayed event loses its time",
-        symptom: "its wait times out",
-    },
-    InjectedBug {
-        bug: Bug::ErasureNotReplayed,
-        rule: Rule::ErasureIsKept,
-        description: "Erasures are not replayed",
-        symptom: "erased data returns",
-    },
-    InjectedBug {
-        bug: Bug::ClosingNotReplayed,
-        rule: Rule::OneBatch,
-        description: "Closed batches are not replayed",
-        symptom: "an item is repeated or omitted",
-    },
+const BUGS: [InjectedBug; 5] = [
+    InjectedBug { bug: Bug::MarkOvertaken, rule: Rule::LossIsReported },
+    InjectedBug { bug: Bug::WorkBeforeReplay, rule: Rule::CancellationIsEnforced },
+    InjectedBug { bug: Bug::EventReplayedAsNew, rule: Rule::WaitIsAccurate },
+    InjectedBug { bug: Bug::ErasureNotReplayed, rule: Rule::ErasureIsKept },
+    InjectedBug { bug: Bug::ClosingNotReplayed, rule: Rule::OneBatch },
 ];
 
 fn trigger_id(key: &str) -> TriggerId {
@@ -261,7 +236,7 @@ fn a_half_replicated_erasure_is_completed() {
 
 #[test]
 fn every_injected_bug_is_found() {
-    for InjectedBug { bug, rule, .. } in BUGS {
+    for InjectedBug { bug, rule } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
         // A wait whose event was once refused is extended, which hides a late replay in most seeds.
         bug.find_seed(4 * DEFAULT_SEED_COUNT, |seed| simulate(random_plan(seed, Some(bug)), is_found));
