@@ -21,6 +21,9 @@ use crate::{SinkConnector, SourceConnector, Subscription, TransportKind, timesta
 
 /// A batch ends when no further message arrives for this long. The server pushes messages one by one.
 const BATCH_GAP: Duration = Duration::from_millis(2);
+/// A quorum queue counts a delivery for each message that is in flight when its consumer is cancelled. An outage is
+/// often noticed at the first message of a burst, so this lets the rest arrive or fill the prefetch window.
+const CANCEL_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) fn parse_uri(config: &TransportConfig) -> Result<AMQPUri, TransportConfigError> {
     let mut uri: AMQPUri = config.url.parse().map_err(|_| ("url", "must be amqp://user@host:port[/vhost]"))?;
@@ -193,6 +196,8 @@ impl EventSource for AmqpSource {
         if let Some(consumer) = &self.consumer
             && !std::mem::replace(&mut self.is_cancelled, true)
         {
+            let clock = &self.connector.clock;
+            clock.sleep_until(clock.monotonic() + CANCEL_DELAY).await;
             self.channel.basic_cancel(consumer.tag(), Default::default()).await.map_err(transport_error)?;
         }
         Ok(())

@@ -7,11 +7,11 @@ use belfry_test_support::broker::Broker;
 use belfry_test_support::moto::Moto;
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::redis::server::{RedisOptions, RedisServer};
-use belfry_test_support::wait::wait_elapsed;
+use belfry_test_support::wait::{wait_elapsed, wait_with_progress};
 use serde_json::{Value, json};
 
 use super::brokers::write_small_template;
-use super::{login_event, publish, source_metric, wait_for};
+use super::{TIMEOUT, login_event, publish, source_metric, wait_for};
 use crate::concurrently::for_each_concurrently;
 use crate::kill::server::{Server, ServerDir};
 use crate::kill::sink::SmtpSink;
@@ -187,14 +187,17 @@ impl Installation {
             assert_eq!(metric(node, "events_total", Some("dead_letter")), 0, "{case}: {:?}", list("/v1/dead-letters"));
             metric(node, "healthy", None) == 1 && metric(node, "lag", None) == 0
         };
-        wait_for(&format!("{case}: every event is acknowledged and sent"), || {
+        wait_with_progress(&format!("{case}: every event is acknowledged and sent"), TIMEOUT, || {
             // The lag of SQS is up to ten seconds old.
             let is_empty = if let Queue::Sqs(moto) = &mut self.queue { moto.queue_length() == 0 } else { true };
-            is_empty
+            let is_done = is_empty
                 && self.nodes.iter().all(has_recovered)
                 && self.sink.total_received() >= self.published_count
                 && list("/v1/notifications?limit=100")
-                    .is_some_and(|all| all.iter().all(|one| one["state"] == "accepted"))
+                    .is_some_and(|all| all.iter().all(|one| one["state"] == "accepted"));
+            is_done
+                .then_some(())
+                .ok_or_else(|| format!("{} of {} sent", self.sink.total_received(), self.published_count))
         });
         let counts: Vec<_> = (0..self.published_count).map(|id| self.sink.received_count(&id.to_string())).collect();
         assert_eq!(counts, vec![1; self.published_count], "{case}");

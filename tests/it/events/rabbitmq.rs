@@ -1,5 +1,8 @@
 //! Queue types, prefetching and events without a time, on RabbitMQ 3 and 4.
 
+use std::io::Read as _;
+use std::process::Stdio;
+
 use belfry_core::ports::events::Connector as _;
 use belfry_test_support::broker::Broker;
 use belfry_test_support::programs::{python, stdout_of};
@@ -61,6 +64,39 @@ fn a_stopped_reader_takes_nothing_more_and_keeps_what_it_has_prefetched() {
             events.len() >= 3
         });
         assert_eq!(events, [0, 1, 2].map(login_event), "{kind}");
+        runtime.block_on(async { drop(reader) });
+    }
+}
+
+#[test]
+fn stopping_during_a_burst_uses_no_delivery() {
+    const PUBLISH_BURST: &str = "
+import pika, sys
+with pika.BlockingConnection(pika.URLParameters(sys.argv[1])) as connection:
+    channel = connection.channel()
+    for index in range(30):
+        channel.basic_publish('e', 'login', '{}')
+        if index == 10:
+            print(flush=True)";
+    let runtime = Runtime::new().unwrap();
+    let broker = Broker::start("amqp4", |port| port);
+    for round in 0..5 {
+        let mut reader = runtime.block_on(source_connector(&broker.url(), "e").connect()).unwrap();
+        assert!(runtime.block_on(reader.receive()).unwrap().is_empty());
+        let mut publisher = python(PUBLISH_BURST).arg(broker.url()).stdout(Stdio::piped()).spawn().unwrap();
+        publisher.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        runtime.block_on(reader.stop_receiving()).unwrap();
+        assert!(publisher.wait().unwrap().success());
+        let mut messages = Vec::new();
+        wait_for("the burst is received", || {
+            messages.extend(runtime.block_on(reader.receive()).unwrap());
+            messages.len() >= 30
+        });
+        let counts = messages.iter().filter_map(|message| message.headers.get("x-delivery-count"));
+        assert_eq!(counts.filter(|count| *count != "0").count(), 0, "redeliveries in round {round}");
+        runtime.block_on(reader.acknowledge()).unwrap();
+        // The reply shows that the broker has read the acknowledgement.
+        runtime.block_on(reader.stats()).unwrap();
         runtime.block_on(async { drop(reader) });
     }
 }
