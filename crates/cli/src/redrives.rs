@@ -119,8 +119,9 @@ pub async fn apply_action_and_watch(
         &["preview", "count", "", ""],
         &Vec::from_iter(PREVIEW_CATEGORIES.into_iter().filter_map(preview_row)),
     );
+    let remaining_count = skipped_count + found_count.saturating_sub(selected_count);
     let summary = format!(
-        "{redriven_count} of {selected_count} redriven, {already_done_count} already done, {skipped_count} left as dead letters"
+        "{redriven_count} of {selected_count} redriven, {already_done_count} already done, {remaining_count} left as dead letters"
     );
     let text = match redrive["state"].as_str().unwrap_or_default() {
         _ if found_count == 0 => "No dead letters found.".into(),

@@ -122,6 +122,8 @@ fn redrives_of_the_same_dead_letters_on_two_nodes_send_each_once() {
         }
         assert_eq!(notification_count(&node_a), 60);
         assert_eq!(run_cli(&node_a, "dead-letters list --limit 1000").matches("evt_").count(), 150);
+        let summary = run_cli(&node_a, "dead-letters redrive --kind event --yes");
+        assert!(summary.contains("0 of 0 redriven, 0 already done, 150 left as dead letters"), "{summary}");
     });
 }
 
