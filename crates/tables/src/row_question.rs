@@ -32,7 +32,7 @@ impl RowQuestion {
     const fn undecided_outcome(self) -> &'static str {
         match self {
             Self::Hidden => "it is included unless the hidden_rows option is skip",
-            Self::Conflicting => "it is not sent unless the conflicting_rows option is include",
+            Self::Conflicting => "only the first valid one is sent unless the conflicting_rows option is include",
             Self::Duplicate => "it is sent too unless the duplicate_rows option is skip",
         }
     }

@@ -244,7 +244,7 @@ fn repeated_rows_are_reported_by_line_and_each_answer_sends_a_row_once() {
     let send = |name| ["broadcast", "send", "list.csv", "--template", "order_shipped", "--name", name];
     let script = run(dir, &[&send("script")[..], &["--yes"]].concat(), &[]);
     for warning in [
-        "line 3: has the id or address of line 2, but other values; it is not sent unless you add --conflicting-rows",
+        "line 3: has the id or address of line 2, but other values; only the first valid one is sent unless you add",
         "line 6: has the address and message of line 5, but another id; it is sent too unless you add --duplicate-rows",
     ] {
         assert!(script.stderr.contains(warning), "{script:?}");
@@ -292,12 +292,25 @@ fn conflicting_rows_are_sent_once_however_the_file_is_edited() {
             std::fs::write(importer.dir.path().join("list.json"), rows.to_string()).unwrap();
             importer.json(&["broadcast", "upload", id, "list.json", "--conflicting-rows", "include"]);
             importer.json(&["broadcast", "start", id]);
-            run(importer.dir.path(), &["broadcast", "watch", id], &[]);
+            let result = run(importer.dir.path(), &["broadcast", "watch", id], &[]);
             let progress = importer.json(&["broadcast", "show", id])["progress"].take();
             let counts = ["accepted", "repeats", "differing"].map(|count| progress[count].as_u64().unwrap());
             assert_eq!(counts, *expected, "upload {upload} of {name}: {progress}");
+            assert_eq!(result.stdout.contains("was not sent by this upload"), counts[2] > 0, "{result:?}");
         }
     }
+}
+
+#[test]
+fn an_invalid_row_leaves_its_id_to_the_next_row_in_the_preview_too() {
+    let importer = Importer::start();
+    let row = |data| json!({"id": "pat", "to": {"email": "pat@example.com"}, "data": data});
+    let rows = json!([row(json!({})), row(json!({"order": "20"}))]);
+    std::fs::write(importer.dir.path().join("list.json"), rows.to_string()).unwrap();
+    let send = ["broadcast", "send", "list.json", "--template", "order_shipped", "--name", "orders", "--yes"];
+    let output = run(importer.dir.path(), &send, &[]);
+    let text = output.stdout + &output.stderr;
+    assert!(text.contains("2 rows: 1 would be sent") && text.contains("1 accepted, 1 rejected"), "{text}");
 }
 
 #[test]

@@ -185,13 +185,14 @@ impl BroadcastService {
         let (mut zones_and_send_times, mut batch) = (Vec::new(), Vec::new());
         for PreparedRow { line, zone, send_at, id, mut candidate, .. } in prepared_rows {
             preview.row_count += 1;
-            if !seen_ids.insert(id) {
+            if seen_ids.contains(&id) {
                 preview.duplicate_count += 1;
                 continue;
             }
             preview.warnings.merge(std::mem::take(&mut candidate.warnings));
             match candidate.into_planned() {
                 Ok(new_notification) => {
+                    seen_ids.insert(id);
                     zones_and_send_times.push((zone, send_at));
                     batch.push(new_notification);
                 }

@@ -261,7 +261,7 @@ impl RowService {
                     accepted_rows.last_queued = Some(id);
                 }
             }
-            accepted_rows.record_outcome(line, outcome, rejection);
+            accepted_rows.record_outcome(broadcast, line, outcome, rejection);
         }
         Ok(accepted_rows)
     }
@@ -348,8 +348,25 @@ pub(super) fn row_problem(line: u64, refusal: Refusal) -> RowProblem {
     RowProblem { line, field, problem: detail }
 }
 
+/// An earlier upload may have sent the same message, from a row with another number or with other unused cells.
+fn conflict_problem(broadcast: &Broadcast) -> &'static str {
+    let first_upload = broadcast.first_start.map(|first_start| first_start.upload);
+    if first_upload == broadcast.audience.map(|audience| audience.upload_number) || broadcast.upload_count == 1 {
+        "was not sent, because a row with its id or address was accepted with other values"
+    } else {
+        "was not sent by this upload, because a row with its id or address was accepted with other values; check what \
+         the recipient has received, and send anything missing in a new broadcast"
+    }
+}
+
 impl AcceptedRows {
-    fn record_outcome(&mut self, line: u64, outcome: AcceptOutcome, rejection: Option<Rejection>) {
+    fn record_outcome(
+        &mut self,
+        broadcast: &Broadcast,
+        line: u64,
+        outcome: AcceptOutcome,
+        rejection: Option<Rejection>,
+    ) {
         let counts = &mut self.counts;
         counts.processed += 1;
         match outcome {
@@ -361,8 +378,7 @@ impl AcceptedRows {
             AcceptOutcome::Replayed(_) | AcceptOutcome::Remembered(_) => counts.duplicates += 1,
             AcceptOutcome::Mismatch { .. } => {
                 counts.conflicting += 1;
-                let problem =
-                    "was not sent, because a row with its id or address was accepted with other values".into();
+                let problem = conflict_problem(broadcast).into();
                 self.refused.push(RowProblem { line, field: String::new(), problem });
                 self.rejections.push(rejection.unwrap_or(Rejection::InvalidRequest));
             }
