@@ -244,7 +244,8 @@ fn repeated_rows_are_reported_by_line_and_each_answer_sends_a_row_once() {
     let send = |name| ["broadcast", "send", "list.csv", "--template", "order_shipped", "--name", name];
     let script = run(dir, &[&send("script")[..], &["--yes"]].concat(), &[]);
     for warning in [
-        "line 3: has the id or address of line 2, but other values; only the first valid one is sent unless you add",
+        "line 3: has the id or address of line 2, but other values; only the first valid one is sent unless you add \
+         --conflicting-rows",
         "line 6: has the address and message of line 5, but another id; it is sent too unless you add --duplicate-rows",
     ] {
         assert!(script.stderr.contains(warning), "{script:?}");
