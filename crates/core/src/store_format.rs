@@ -20,11 +20,12 @@ pub enum StoreFormat {
     V0_3,
     V0_4,
     V0_5,
+    V0_7,
 }
 
 impl StoreFormat {
-    pub const CURRENT: Self = Self::V0_5;
-    pub const ALL: [Self; 4] = [Self::V0_2, Self::V0_3, Self::V0_4, Self::V0_5];
+    pub const CURRENT: Self = Self::V0_7;
+    pub const ALL: [Self; 5] = [Self::V0_2, Self::V0_3, Self::V0_4, Self::V0_5, Self::V0_7];
 
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -33,6 +34,7 @@ impl StoreFormat {
             Self::V0_3 => "0.3",
             Self::V0_4 => "0.4",
             Self::V0_5 => "0.5",
+            Self::V0_7 => "0.7",
         }
     }
 
@@ -65,6 +67,10 @@ impl StoreFormat {
                  stored provider's `stop_keywords`, `start_keywords`, Twilio API key and newer `http_sms` keys, and the \
                  newer checks of waiting messages"
             }
+            Self::V0_7 => {
+                "Blocking a recipient, following a changed address, a profile's `sequence`, a code's `binding` and \
+                 attributes that are false in templates"
+            }
         }
     }
 
@@ -72,7 +78,9 @@ impl StoreFormat {
     #[must_use]
     pub fn from_markers(markers: &Markers) -> Self {
         let is_set = |marker| markers.contains_key(marker);
-        if is_set(&Marker::Format5) {
+        if is_set(&Marker::Format7) {
+            Self::V0_7
+        } else if is_set(&Marker::Format5) {
             Self::V0_5
         } else if is_set(&Marker::Format4) {
             Self::V0_4
@@ -89,6 +97,7 @@ impl StoreFormat {
             Self::V0_3 => &[Marker::People, Marker::InboxRecords],
             Self::V0_4 => &[Marker::People, Marker::InboxRecords, Marker::Format4],
             Self::V0_5 => &[Marker::People, Marker::InboxRecords, Marker::Format4, Marker::Format5],
+            Self::V0_7 => &[Marker::People, Marker::InboxRecords, Marker::Format4, Marker::Format5, Marker::Format7],
         }
     }
 

@@ -37,7 +37,7 @@ fn the_format_is_raised_unless_rollback_is_kept() {
         assert!(refused.code == 1 && refused.stderr.contains("store.keep_rollback"), "{refused:?}");
 
         for keep_rollback in ["false", "true"] {
-            assert_eq!(upgrade(keep_rollback).stdout, "The store has format 0.5.\n");
+            assert_eq!(upgrade(keep_rollback).stdout, "The store has format 0.7.\n");
         }
     }
 }

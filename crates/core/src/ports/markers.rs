@@ -25,13 +25,15 @@ pub enum Marker {
     Format4,
     /// The store has format 0.5.
     Format5,
+    /// The store has format 0.7.
+    Format7,
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::InboxRecords,
         Self::RecordsInHistory,
         Self::CopyInProgress,
@@ -41,6 +43,7 @@ impl Marker {
         Self::People,
         Self::Format4,
         Self::Format5,
+        Self::Format7,
     ];
 
     /// Returns the stored name, which must never change.
@@ -56,6 +59,7 @@ impl Marker {
             Self::People => "people",
             Self::Format4 => "format_0.4",
             Self::Format5 => "format_0.5",
+            Self::Format7 => "format_0.7",
         }
     }
 
