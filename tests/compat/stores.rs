@@ -98,6 +98,7 @@ releases! {
     v0_3_0: sqlite, redis, history, workspace;
     v0_4_0: sqlite, redis, history, workspace, format_0_4;
     v0_5_0: sqlite, redis, history, workspace, format_0_4, format_0_5;
+    v0_6_0: sqlite, redis, history, workspace, format_0_4, format_0_5;
 }
 
 #[test]
