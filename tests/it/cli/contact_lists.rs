@@ -135,6 +135,42 @@ fn a_script_reaches_nobody_whose_consent_is_not_understood() {
 }
 
 #[test]
+fn a_yes_or_no_under_a_name_that_is_not_understood_waits_for_an_answer_by_every_way_in() {
+    let importer = Importer::start();
+    let dir = importer.dir.path();
+    let broadcast = importer.create_broadcast();
+    let commands = [
+        &["broadcast", "upload", &broadcast][..],
+        &["recipients", "import"],
+        &["suppressions", "import"],
+        &["topics", "import", "news"],
+    ];
+    for (number, column) in ["Would you like to be removed from our mailing list?", "Emails paused"].iter().enumerate()
+    {
+        for command in commands {
+            let prefix = format!("{}{number}", command[0]);
+            importer.write(&prefix, column, &["no", "yes"]);
+            let output = run(dir, &[command, &["list.csv"]].concat(), &[]);
+            let is_upload = command[0] == "broadcast";
+            assert_eq!(output.code, if is_upload { 0 } else { 3 }, "{output:?}");
+            let text = output.stdout + &output.stderr;
+            let is_question =
+                |line: &str| line.contains("skipped; say what it means with --consent") && line.contains(column);
+            assert!(text.lines().any(is_question), "{text}");
+            assert_eq!([0, 1].map(|index| importer.suppressions(&prefix, index)), ["", ""]);
+
+            let answers = format!("{column}:yes=unsubscribed,{column}:no=subscribed");
+            let report = importer.json(&[command, &["list.csv", "--consent", &answers]].concat());
+            match command[0] {
+                "broadcast" => assert_eq!(report["broadcast"]["rows"], 1),
+                "topics" => assert_eq!(report["added"], 1),
+                _ => assert_eq!([0, 1].map(|index| importer.suppressions(&prefix, index)), ["", "unsubscribe"]),
+            }
+        }
+    }
+}
+
+#[test]
 fn a_terminal_asks_about_unknown_values_and_a_flag_answers_for_scripts() {
     let importer = Importer::start();
     let broadcast = importer.create_broadcast();
@@ -142,7 +178,7 @@ fn a_terminal_asks_about_unknown_values_and_a_flag_answers_for_scripts() {
     importer.write("script", "status", &rows);
     let dry_run = importer.json(&["suppressions", "import", "list.csv", "--dry-run"]);
     let lapsed = json!({"column": "status", "value": "lapsed", "key": "status:lapsed", "line": 3, "rows": 1,
-        "meaning": "unknown", "effect": "suppress", "undecided": true});
+        "meaning": "unknown", "effect": "skip", "undecided": true});
     assert_eq!((&dry_run["consent"][1], importer.suppressions("script", 1).as_str()), (&lapsed, ""));
     let answers = ["--consent", "status:lapsed=unsubscribed", "--consent", "*:*=subscribed"];
     importer.json(&[&["recipients", "import", "list.csv"][..], &answers].concat());

@@ -26,7 +26,7 @@ fn a_topic_import_subscribes_only_the_ids_that_the_file_means() {
             "line 2: status says that the recipient has opted out",
         ),
         ("id,optout\nbob,no\nbob,yes\nann,", 0, "ann", "3 rows: 1 added, 0 already subscribed, 2 skipped, 0 invalid"),
-        ("id,optout\nann,\nbob,perhaps", 0, "ann", "line 3: optout has an unrecognised value, so the row was skipped"),
+        ("id,optout\nann,\nbob,perhaps", 3, "ann", "line 3: optout has an unrecognised value, so the row was skipped"),
         ("id,status\nann,gold\nbob,silver", 0, "ann bob", "line 2: status has an unrecognised value, which does not"),
         ("Record ID\n'00123\n=\"00124\"", 0, "00123 00124", "2 added"),
         ("ann\nbob", 2, "", "add a first line `recipient`"),

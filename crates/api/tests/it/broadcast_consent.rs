@@ -95,6 +95,31 @@ async fn an_opt_out_column_skips_rows_on_its_channel_unless_the_class_is_require
 }
 
 #[tokio::test]
+async fn a_name_that_is_not_understood_holds_back_its_rows_in_a_table_and_in_json() {
+    let app = TestApp::new().await;
+    for (class, column, expected_rows) in [
+        ("marketing", "Wants fewer emails", 0),
+        ("marketing", "Emails paused", 0),
+        ("marketing", "Newsletter paused", 0),
+        ("marketing", "Opt out of photos", 2),
+        ("code", "Wants fewer emails", 2),
+    ] {
+        let mut request = broadcast_request();
+        request["notification"]["class"] = json!(class);
+        let path = create_broadcast(&app, &format!("{class}{}", column.replace(' ', "")), &request).await;
+        let table = format!("email,{column}\nann@example.com,no\nbob@example.com,yes\n");
+        let records = json!([{"email": "ann@example.com", column: false}, {"email": "bob@example.com", column: true}]);
+        for (content_type, file) in [(CSV, table), ("application/json", records.to_string())] {
+            let report = upload(&app, &path, content_type, &file).await.json();
+            let questions =
+                report["consent"].as_array().into_iter().flatten().filter(|value| value["undecided"] == true);
+            assert_eq!(report["broadcast"]["rows"], expected_rows, "{file}: {report}");
+            assert_eq!(questions.count(), 2 - expected_rows, "{file}: {report}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_email_typed_into_the_dashboard_ends_with_the_unsubscribe_link() {
     let tracker = Tracker::new().await;
     let operator = tracker.app.sign_in(Role::Operator).await;

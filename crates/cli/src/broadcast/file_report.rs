@@ -1,7 +1,7 @@
 //! How the server parsed an audience file: its columns, its warnings and the questions that they leave.
 
 use belfry_api::broadcasts::view::{AudienceUploadView, ColumnView, WarningView};
-use belfry_tables::RowQuestion;
+use belfry_tables::{ConsentColumn, RowQuestion};
 
 use crate::exit::CommandError;
 use crate::table_file::TableArgs;
@@ -45,7 +45,7 @@ pub fn format_warning(warning: &WarningView) -> String {
     format!(
         "warning: line {}{more_rows_suffix}: {column_prefix}{}\n",
         warning.line,
-        row_questions::with_flag(&warning.detail)
+        row_questions::with_flag(&warning.detail).replace(ConsentColumn::ANSWER_HINT, consent::ANSWER_HINT)
     )
 }
 

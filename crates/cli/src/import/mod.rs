@@ -275,9 +275,10 @@ pub async fn run<T: Target>(
         Format::Table => print(&report.to_text(&count_names))?,
     }
     // A skipped row may be the opt-out of someone who is stored already, and who would keep getting messages.
-    let may_lack_opt_outs =
-        T::STORES_OPT_OUTS && report.consent.iter().any(|value| value.undecided && value.effect == "skip");
-    Ok(if report.invalid > 0 || report.damaged || may_lack_opt_outs { Exit::Findings } else { Exit::Ok })
+    let values = import.file_check.consent.values(consent_effect::<T>);
+    let has_questions =
+        values.iter().any(|value| value.undecided && value.effect == Effect::Skip && !value.is_empty_cell());
+    Ok(if report.invalid > 0 || report.damaged || has_questions { Exit::Findings } else { Exit::Ok })
 }
 
 /// Checks that the file is readable and its id column is unambiguous.

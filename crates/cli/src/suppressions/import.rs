@@ -172,7 +172,7 @@ impl<'o> Import<'o> {
         if let Some(request) = parser.restore_request(row) {
             return self.batch.add_exported(row.line, request.to_string());
         }
-        match parser.parse(row, &self.consent) {
+        match parser.parse(row) {
             Ok(mut request) => match parser.screen(row, &request, &self.consent) {
                 Verdict::Import { warnings } => {
                     if let Some(kind) = self.answered_kind.filter(|_| request.has_default_kind) {

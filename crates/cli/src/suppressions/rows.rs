@@ -138,7 +138,7 @@ impl<'o> RowParser<'o> {
     }
 
     pub fn imports_with_default_kind(&self, row: &Row, survey: &ConsentSurvey) -> bool {
-        let Ok(request) = self.parse(row, survey) else { return false };
+        let Ok(request) = self.parse(row) else { return false };
         request.has_default_kind
             && self.restore_request(row).is_none()
             && matches!(self.screen(row, &request, survey), Verdict::Import { .. })
@@ -147,7 +147,7 @@ impl<'o> RowParser<'o> {
     /// Counts the row's consent values in the first pass over the file.
     pub fn observe(&self, row: &Row, survey: &mut ConsentSurvey) {
         if self.screen.has_consent_columns()
-            && let Ok(request) = self.parse(row, survey)
+            && let Ok(request) = self.parse(row)
         {
             self.screen.observe(row, &request, survey);
         }
@@ -182,7 +182,7 @@ impl<'o> RowParser<'o> {
 
     /// # Errors
     /// The row has no usable address. The message says what is expected and never quotes the row.
-    pub fn parse(&self, row: &Row, survey: &ConsentSurvey) -> Result<SuppressionRequest, String> {
+    pub fn parse(&self, row: &Row) -> Result<SuppressionRequest, String> {
         let mut warnings = Vec::new();
         let (channel, address) = self.parse_address(row, &mut warnings)?;
         let [kind, reason, category, note] = ["kind", "reason", "category", "note"].map(|field| self.cell(row, field));
@@ -197,8 +197,7 @@ impl<'o> RowParser<'o> {
             |kind: &SuppressionKind| matches!(kind, SuppressionKind::HardBounce | SuppressionKind::Complaint);
         let failure_kind = self.default_kind.or(event_kind).filter(is_failure);
         let stated_kind = row_kind.or(self.default_kind).or(failure_kind);
-        let implied = self.screen.opt_out(row, channel).or_else(|| self.screen.guess(row, channel, survey));
-        let implied = implied.filter(|_| stated_kind.is_none());
+        let implied = self.screen.opt_out(row, channel).filter(|_| stated_kind.is_none());
         let header_kind = self.event_column.map(|column| column.kind);
         let known_kind = stated_kind.or(implied.map(|implied| implied.kind)).or(header_kind);
         let kind = known_kind.unwrap_or(SuppressionKind::Manual);

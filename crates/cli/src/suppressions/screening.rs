@@ -74,13 +74,13 @@ impl Reading<'_> {
 pub fn consent_effect(survey: &ConsentSurvey, column: ColumnFacts, consent: Consent) -> Effect {
     let is_skipped = match consent {
         Consent::Subscribed => true,
+        Consent::Unknown if column.is_about_consent => true,
+        Consent::Unanswered if column.is_certain && !column.is_uniform => true,
         // In a list of suppressions, `unsubscribed` may be one cause among others.
         _ if column.is_found_by_values && !column.has_subscribers => false,
         Consent::Neutral | Consent::Unanswered => {
             !column.is_uniform || (column.is_about_consent && survey.are_neutral_rows_subscribed())
         }
-        // If no known value marks the subscribers, this one may.
-        Consent::Unknown if column.is_about_consent => !column.has_subscribers,
         Consent::Unknown => !column.is_uniform,
         Consent::Unsubscribed | Consent::Bounced | Consent::Complained => false,
     };
@@ -159,18 +159,6 @@ impl RowScreener {
         implied.max_by_key(ImpliedSuppression::strictness)
     }
 
-    /// Returns the suppression for a value that is not understood, in a column that is about consent. It may be no
-    /// opt-out at all, so it must not block login codes.
-    pub fn guess(&self, row: &Row, channel: ChannelKind, survey: &ConsentSurvey) -> Option<ImpliedSuppression> {
-        let readings = self.surveyed_readings(row, channel, survey);
-        let mut unknown = readings.iter().filter(|reading| reading.consent == Consent::Unknown);
-        Some(
-            unknown
-                .find(|reading| survey.facts(reading.column).is_about_consent)?
-                .implied(SuppressionKind::Unsubscribe),
-        )
-    }
-
     /// Whether the row names a cause of its own. An address that bounced or complained is suppressed even if its owner
     /// never opted out.
     fn has_other_cause(&self, row: &Row, request: &SuppressionRequest) -> bool {
@@ -196,8 +184,8 @@ impl RowScreener {
         let may_be_opt_out = |reading: &&Reading<'_>| {
             reading.consent == Consent::Unknown && survey.facts(reading.column).is_about_consent
         };
-        let deciding = (readings.iter().find(|reading| reading.consent == Consent::Subscribed))
-            .or_else(|| readings.iter().find(may_be_opt_out))
+        let deciding = (readings.iter().find(may_be_opt_out))
+            .or_else(|| readings.iter().find(|reading| reading.consent == Consent::Subscribed))
             .or_else(|| readings.iter().find(skips))
             .or(readings.first());
         let Some(reading) = deciding else { return Verdict::Import { warnings: Vec::new() } };
@@ -280,7 +268,7 @@ mod tests {
         let parser = RowParser::new(header.clone(), options, None);
         let mut survey = ConsentSurvey::default();
         parser.observe(row, &mut survey);
-        parser.screen(row, &parser.parse(row, &survey).unwrap(), &survey)
+        parser.screen(row, &parser.parse(row).unwrap(), &survey)
     }
 
     fn screen(columns: &str, cells: &str) -> Verdict {

@@ -98,7 +98,7 @@ mod tests {
         let parser = RowParser::new(header, options, None);
         let outcomes = items.map(|item| {
             let Item::Row(row) = item else { panic!("{item:?}") };
-            let request = parser.parse(&row, &survey).unwrap();
+            let request = parser.parse(&row).unwrap();
             match parser.screen(&row, &request, &survey) {
                 Verdict::Skip { .. } | Verdict::Undecided { .. } => "skip",
                 Verdict::Import { .. } if request.is_marketing_only => "marketing",
@@ -122,7 +122,8 @@ mod tests {
             ("Accepts Marketing,Unsubscribed", &["no,no", "no,yes"], "marketing unsubscribe"),
             ("unsubscribed_at", &["", "2027-01-05"], "skip unsubscribe"),
             ("unsubscribed,bounced_at", &["no,", "no,2027-01-05"], "skip hard_bounce"),
-            ("status", &["cancelled", "active"], "unsubscribe skip"),
+            ("status", &["cancelled", "active"], "skip skip"),
+            ("Emails paused", &["yes", "no", ""], "skip skip skip"),
             ("status", &["Mitglied", "abgemeldet"], "skip unsubscribe"),
             ("Marketing contact status", &["Marketing contact", "Non-marketing contact"], "skip skip"),
             ("GDPR", &["given", "", "withdrawn"], "skip skip skip"),

@@ -107,6 +107,9 @@ impl ConsentColumn {
     /// As [`Self::UNRECOGNIZED`], for [`Consent::Unanswered`].
     pub const UNANSWERED: &'static str = "is empty and may mean no";
 
+    /// Ends a warning that leaves a question. The CLI names its flag instead.
+    pub const ANSWER_HINT: &'static str = "the consent option says what it means";
+
     /// Finds the columns that may hold consent, which is nearly all that hold no field and are not ignored.
     #[must_use]
     pub fn find_all(header: &Header, options: &Options) -> Vec<Self> {
@@ -145,10 +148,10 @@ impl ConsentColumn {
         self.kind.needs_evidence
     }
 
-    /// Whether the column asks for agreement, so that a "no" need not be an objection.
+    /// Whether the column may ask for agreement, so that a "no" need not be an objection.
     #[must_use]
     pub const fn is_opt_in(&self) -> bool {
-        matches!(self.kind.format, Format::OptIn | Format::LikelyOptIn)
+        matches!(self.kind.format, Format::OptIn | Format::UnclearWish | Format::UnclearFlag)
     }
 
     /// Whether an opt-out covers only marketing. `Accepts Marketing` must not stop order confirmations.
@@ -177,6 +180,8 @@ impl ConsentColumn {
         let own_answer = find(&key).filter(|_| key != ANY);
         // A wildcard never opts out an empty cell, or one whose column may be about something else.
         let covers_cell = |wildcard: &&Answer| match self.read_known(cell) {
+            // `*:*` would give yes and no the same meaning, in a column that its author may not have seen.
+            _ if self.kind.format == Format::UnclearWish && self.is_unclear_flag(cell) => wildcard.names_column(),
             Consent::Unknown if !self.kind.needs_evidence => true,
             known => known.is_undecided() && wildcard.consent == Consent::Subscribed,
         };
@@ -189,7 +194,7 @@ impl ConsentColumn {
         if is_blank(cell) {
             return match format {
                 Format::OptOut => Consent::Subscribed,
-                Format::OptIn | Format::LikelyOptIn => Consent::Unanswered,
+                _ if self.is_opt_in() => Consent::Unanswered,
                 _ => Consent::Neutral,
             };
         }
@@ -217,24 +222,15 @@ impl ConsentColumn {
         }
         let is_neutral =
             [ACTIVE_STATUSES, NEUTRAL_STATUSES, BUSINESS_STATUSES].iter().any(|words| words.contains(&key));
-        // A time says when the column became true.
-        let flag = || read_flag(cell).or_else(|| time::read(cell).map(|_| true));
         match format {
-            Format::OptIn if AGREEMENTS.contains(&key) => Consent::Subscribed,
-            Format::OptIn if WITHDRAWALS.contains(&key) => Consent::Unsubscribed,
-            Format::OptIn if is_neutral => Consent::Neutral,
-            Format::LikelyOptIn if read_flag(cell) == Some(true) => Consent::Neutral,
-            Format::Status | Format::LikelyOptIn | Format::UnclearFlag | Format::Tags => {
-                if is_neutral {
-                    Consent::Neutral
-                } else {
-                    Consent::Unknown
-                }
+            Format::OptIn | Format::Status | Format::UnclearWish | Format::UnclearFlag | Format::Tags if is_neutral => {
+                Consent::Neutral
             }
+            Format::Status | Format::UnclearWish | Format::UnclearFlag | Format::Tags => Consent::Unknown,
             Format::BounceReason if key.is_empty() || key == "none" => Consent::Neutral,
             Format::BounceReason => Consent::Bounced,
-            Format::OptIn => flag().map_or(Consent::Unknown, subscribed_if),
-            Format::OptOut => flag().map_or(Consent::Unknown, |has_opted_out| subscribed_if(!has_opted_out)),
+            Format::OptIn => read_agreement(cell).map_or(Consent::Unknown, subscribed_if),
+            Format::OptOut => read_flag_or_time(cell).map_or(Consent::Unknown, |is_out| subscribed_if(!is_out)),
             Format::EventTime(event) => time::read(cell).map_or(Consent::Unknown, |_| event),
         }
     }
@@ -242,7 +238,8 @@ impl ConsentColumn {
     /// Whether this cell shows that its column is about consent.
     fn is_evidence(&self, cell: &str) -> bool {
         match self.read_known(cell) {
-            Consent::Unknown | Consent::Unanswered => false,
+            Consent::Unknown => self.kind.format == Format::UnclearWish && self.is_unclear_flag(cell),
+            Consent::Unanswered => false,
             Consent::Neutral => {
                 !self.kind.needs_evidence && ACTIVE_STATUSES.contains(&comparison_key(&to_half_width(cell)))
             }
@@ -252,7 +249,12 @@ impl ConsentColumn {
 
     /// Whether the cell is a yes or no about messages, whose meaning the column's name leaves open.
     fn is_unclear_flag(&self, cell: &str) -> bool {
-        matches!(self.kind.format, Format::LikelyOptIn | Format::UnclearFlag) && read_flag(unwrap_cell(cell)).is_some()
+        let cell = &*to_half_width(unwrap_cell(cell));
+        match self.kind.format {
+            Format::UnclearFlag => read_flag(cell).is_some(),
+            Format::UnclearWish => read_agreement(cell).is_some(),
+            _ => false,
+        }
     }
 
     /// Whether the cell is an `x` that is taken for agreement. Beside ticks, it probably means the opposite.
@@ -278,6 +280,18 @@ fn read_flag(cell: &str) -> Option<bool> {
         "unchecked" | "nothanks" | "nothankyou" | "não" => Some(false),
         _ => cell.starts_with(TICKS).then_some(true),
     })
+}
+
+/// A time says when the column became true.
+fn read_flag_or_time(cell: &str) -> Option<bool> {
+    read_flag(cell).or_else(|| time::read(cell).map(|_| true))
+}
+
+fn read_agreement(cell: &str) -> Option<bool> {
+    let key = comparison_key(cell);
+    read_flag_or_time(cell)
+        .or_else(|| AGREEMENTS.contains(&key).then_some(true))
+        .or_else(|| WITHDRAWALS.contains(&key).then_some(false))
 }
 
 const fn subscribed_if(is_subscribed: bool) -> Consent {

@@ -1,12 +1,13 @@
-//! Decides from a column's name whether it is about consent, and how its cells say so.
+//! Decides from a column's name whether it is about consent, and how its cells say so. One word can reverse a name, as
+//! in `Wants fewer emails`, so yes and no have a meaning only if every word is known. Other words only raise a question.
 
 use belfry_core::text::column_name::{comparison_key, to_snake_case};
 use belfry_domain::ChannelKind;
 
 use super::Consent;
 use super::vocabulary::{
-    CONTACT, FACTS, FILLERS, FORMER, MARKETING, MESSAGES, OTHER_SUBJECTS, PERMISSIONS, REFUSALS, REVERSALS,
-    TAG_COLUMNS, Words,
+    CONTACT, DETAILS, FACTS, FILLERS, FORMER, MARKETING, MESSAGES, OTHER_SUBJECTS, PERMISSIONS, REFUSALS, TAG_COLUMNS,
+    Words,
 };
 
 /// A name that is understood is a prefix, a stem and a suffix, as in `Has Opted Out Of Email`.
@@ -20,8 +21,6 @@ const OPT_OUT_STEMS: &[&str] = &[
     "optout",
     "donotemail",
     "donotcontact",
-    "donotmail",
-    "dnc",
     "emaildisabled",
     "abgemeldet",
     "werbewiderspruch",
@@ -44,6 +43,7 @@ const OPT_IN_STEMS: &[&str] = &[
     "gdprconsent",
     "emailpermission",
     "einwilligung",
+    "werbeeinwilligung",
     "contactable",
     "mailable",
     "emailable",
@@ -51,8 +51,8 @@ const OPT_IN_STEMS: &[&str] = &[
 const TIME_SUFFIXES: &[&str] = &["time", "date", "at", "on", "am", "le", "op"];
 /// As in `Date unsubscribed` and `Date de désinscription`.
 const TIME_PREFIXES: &[&str] = &["date", "dateof", "datede"];
-/// Suffixes that say what the consent is for, alone or after `to`.
-const SCOPES: &[&str] = &["", "all", "email", "emails", "sms", "marketing", "newsletter"];
+/// Suffixes that say what the consent is for, alone or after a preposition.
+const SCOPES: &[&str] = &["", "email", "emails", "sms", "marketing", "newsletter"];
 /// Names of columns that hold either a yes or no, or something else, such as a newsletter's title.
 const LIKELY_OPT_IN_NAMES: &[&str] = &["newsletter", "marketing", "marketingemails", "emailmarketing"];
 pub(super) const STATUS_NAMES: &[&str] =
@@ -74,6 +74,7 @@ const CERTAIN_HINTS: &[&str] = &[
     "donotmail",
     "donotcontact",
     "donotsend",
+    "dnc",
     "mailable",
     "emailable",
     "contactable",
@@ -81,64 +82,19 @@ const CERTAIN_HINTS: &[&str] = &[
     "blacklist",
     "suppressed",
 ];
-/// A column with one of these anywhere in its name may be about consent.
+/// A column with one of these or of [`CERTAIN_HINTS`] anywhere in its name may be about consent.
 const HINTS: &[&str] = &[
     "subscri",
     "unsub",
-    "optin",
-    "optedin",
-    "optout",
-    "optedout",
-    "consent",
     "newsletter",
     "marketing",
     "donot",
-    "mailable",
-    "contactable",
     "nomail",
     "noemail",
-    "gdpr",
-    "dsgvo",
-    "emailpermission",
     "complained",
     "hardbounce",
-    "blocklist",
-    "blacklist",
-    "suppressed",
     "bounced",
-    "einwilligung",
     "werbung",
-];
-/// Last words of names such as `Unsubscribe link`, whose columns hold details and not the consent itself.
-const DETAIL_WORDS: &[&str] = &[
-    "id",
-    "uuid",
-    "url",
-    "link",
-    "token",
-    "ip",
-    "name",
-    "title",
-    "text",
-    "version",
-    "source",
-    "reason",
-    "method",
-    "campaign",
-    "count",
-    "plan",
-    "tier",
-    "price",
-    "time",
-    "timestamp",
-    "date",
-    "at",
-    "on",
-    "since",
-    "until",
-    "expires",
-    "start",
-    "end",
 ];
 
 /// How the cells of a column state consent, apart from words such as `unsubscribed`, which any column can have.
@@ -154,9 +110,9 @@ pub(super) enum Format {
     BounceReason,
     /// Only words. The name does not say what true and false would mean.
     Status,
-    /// The name is only that of some messages, such as `Mailing list`, so false is probably an opt-out.
-    LikelyOptIn,
-    /// The name mentions messages, as in `Emails paused`, so either true or false may be an opt-out.
+    /// The name has a permission or refusal, but is not understood. One yes or no shows that it is about consent.
+    UnclearWish,
+    /// The name mentions messages, as in `Emails paused`. It is about consent if every value is a yes or no.
     UnclearFlag,
     /// Several values in one cell.
     Tags,
@@ -183,17 +139,20 @@ impl ColumnKind {
         if let Some(format) = certain_format(&key) {
             return Some(Self { format, is_certain: true, ..status });
         }
-        let names_channel = ["email", "sms"].iter().any(|channel| key.contains(channel));
-        if words.has(OTHER_SUBJECTS) && (!names_channel || key.contains("tracking")) {
+        let names_channel = ["email", "sms", "text", "whatsapp", "newsletter"].iter().any(|word| key.contains(word));
+        // `Marketing calls` are one subject, but `Calls and marketing` are two.
+        let has_second_subject = (words.contains("and") || words.contains("or")) && words.flag_format().is_some();
+        if words.has(OTHER_SUBJECTS) && !has_second_subject && (!names_channel || key.contains("tracking")) {
             return None;
         }
         let is_certain = words.has_certain_hint();
         let flag_format = words.flag_format();
-        if let Some(format @ (Format::OptIn | Format::OptOut)) = flag_format {
+        if let Some(format @ (Format::OptIn | Format::OptOut | Format::UnclearWish)) = flag_format {
             Some(Self { format, is_certain, ..status })
         } else if LIKELY_OPT_IN_NAMES.contains(&key.as_str()) {
             Some(Self { format: Format::OptIn, ..status })
-        } else if has_hint(&key) && !words.is_detail() && (is_certain || !words.has(FACTS) || key.ends_with("state")) {
+        } else if (is_certain || has_hint(&key) && (!words.has(FACTS) || key.ends_with("state"))) && !words.is_detail()
+        {
             Some(Self { is_certain, format: flag_format.unwrap_or(Format::Status), ..status })
         } else if STATUS_NAMES.contains(&key.as_str()) {
             Some(status)
@@ -230,7 +189,15 @@ impl NameWords {
         for phrase in ["opt_in", "opted_in", "opt_out", "opted_out", "whats_app", "sign_up"] {
             name = name.replace(phrase, &phrase.replace('_', ""));
         }
-        Self(name.replace("n_t_", "_not_").replace("yes_no", "flag").split('_').map(str::to_owned).collect())
+        name = format!("_{name}_").replace("n_t_", "_not_").replace("_yes_no_", "_flag_").replace("_e_mail", "_email");
+        // `No` means "number" in `No of emails` and `Contact No`.
+        name = name.replace("_no_of_", "_count_of_").replace("_from_us_", "_");
+        name = name.strip_suffix("_no_").map_or_else(|| name.clone(), |start| format!("{start}_count"));
+        Self(name.trim_matches('_').split('_').map(str::to_owned).collect())
+    }
+
+    fn contains(&self, word: &str) -> bool {
+        self.0.iter().any(|own| own == word)
     }
 
     fn has(&self, words: Words) -> bool {
@@ -238,15 +205,14 @@ impl NameWords {
     }
 
     fn is_detail(&self) -> bool {
-        // `Promo used` is a fact, but a longer name may ask whether an address can be used.
-        let is_fact = matches!(&self.0[..], [_, last] if last == "paid" || last == "used");
-        // `Contact No` is a number.
-        is_fact || self.0.last().is_some_and(|word| DETAIL_WORDS.contains(&word.as_str()) || word == "no")
+        // In `Opt out of campaign`, the last word is an object.
+        !self.contains("of") && !self.contains("from") && self.0.last().is_some_and(|word| DETAILS.contains(word))
     }
 
     fn has_certain_hint(&self) -> bool {
         let mut endings = (0..self.0.len()).map(|start| self.0[start..].concat());
-        endings.any(|ending| CERTAIN_HINTS.iter().any(|hint| ending.starts_with(hint)))
+        // German joins the subject to the word for consent.
+        endings.any(|rest| rest.ends_with("einwilligung") || CERTAIN_HINTS.iter().any(|hint| rest.starts_with(hint)))
     }
 
     /// Returns what yes and no would mean, if the name is about messages.
@@ -254,21 +220,28 @@ impl NameWords {
         let has_permission = self.has(PERMISSIONS);
         let refusal_count = self.0.iter().filter(|word| REFUSALS.contains(word)).count();
         let is_wish = has_permission || refusal_count > 0;
-        let is_about_messages = self.has(MESSAGES) || self.has(MARKETING) || (is_wish && self.has(CONTACT));
+        let names_messages = self.has(MESSAGES) || self.has(MARKETING);
+        // Plain `mail` may be on paper, so it is no known word.
+        let may_name_messages = names_messages
+            || self.contains("mail")
+            || self.contains("mails")
+            || (is_wish && (self.has(CONTACT) || has_hint(&self.0.concat())));
         // `OK to text` is a wish, while `Consent text` is a detail.
         let is_verb = matches!(&self.0[..], [.., before, last] if last == "text" && is_wish && !has_hint(before));
-        let is_possession = matches!(&self.0[..], [first, _] if first == "has");
-        if !is_about_messages || self.has(FACTS) || is_possession || (self.is_detail() && !is_verb) {
+        let is_fact = self.has(FACTS) || matches!(&self.0[..], [first, _] if first == "has");
+        if !may_name_messages || (is_fact && !is_wish) || (self.is_detail() && !is_verb) {
             return None;
         }
         let known_words = [MESSAGES, MARKETING, CONTACT, PERMISSIONS, REFUSALS, FILLERS];
-        let is_understood = self.0.iter().all(|word| known_words.iter().any(|known| known.contains(word)));
+        // `Not contacted` has only known words, but states a fact.
+        let is_understood = self.0.iter().all(|word| known_words.iter().any(|known| known.contains(word)))
+            && (names_messages || self.contains("contact") || (has_permission && self.has(CONTACT)));
+        let is_opt_in = has_permission || (self.has(MESSAGES) && self.has(MARKETING));
         Some(match refusal_count {
-            0 if has_permission && !self.has(REVERSALS) => Format::OptIn,
-            0 if is_understood && self.has(MESSAGES) && self.has(MARKETING) => Format::OptIn,
-            0 if is_understood => Format::LikelyOptIn,
-            // `Can unsubscribe from email` is no refusal.
-            1 if is_understood && (!has_permission || self.0.iter().any(|word| word == "not")) => Format::OptOut,
+            // `Keep me from marketing` is no permission, and `Can unsubscribe from email` no refusal.
+            0 if is_understood && is_opt_in && !self.contains("from") => Format::OptIn,
+            1 if is_understood && (!has_permission || self.contains("not")) => Format::OptOut,
+            _ if is_wish => Format::UnclearWish,
             _ => Format::UnclearFlag,
         })
     }
@@ -283,18 +256,10 @@ fn certain_format(key: &str) -> Option<Format> {
         || TIME_PREFIXES.iter().filter_map(|prefix| key.strip_prefix(prefix)).any(|stem| OPT_OUT_STEMS.contains(&stem))
     {
         Some(Format::EventTime(Consent::Unsubscribed))
-    } else if matches_pattern(key, OPT_OUT_STEMS, |suffix| {
-        is_scope(suffix) || suffix.starts_with("from") || suffix.starts_with("of")
-    }) {
+    } else if matches_pattern(key, OPT_OUT_STEMS, |suffix| is_scope(suffix, &["to", "from", "of"])) {
         Some(Format::OptOut)
-    } else if key.ends_with("einwilligung")
-        && ["werbe", "mail"].iter().any(|subject| key.contains(subject))
-        && !key.contains("kein")
-    {
-        // German joins the subject to the word for consent.
-        Some(Format::OptIn)
     } else {
-        matches_pattern(key, OPT_IN_STEMS, is_scope).then_some(Format::OptIn)
+        matches_pattern(key, OPT_IN_STEMS, |suffix| is_scope(suffix, &["to"])).then_some(Format::OptIn)
     }
 }
 
@@ -304,11 +269,13 @@ fn matches_pattern(key: &str, stems: &[&str], is_valid_suffix: impl Fn(&str) -> 
     unprefixed_keys.any(|rest| stems.iter().any(|stem| rest.strip_prefix(*stem).is_some_and(&is_valid_suffix)))
 }
 
-fn is_scope(suffix: &str) -> bool {
-    SCOPES.contains(&suffix.strip_prefix("to").unwrap_or(suffix))
+fn is_scope(suffix: &str, prepositions: &[&str]) -> bool {
+    let scope = prepositions.iter().find_map(|word| suffix.strip_prefix(word)).unwrap_or(suffix);
+    SCOPES.contains(&scope.strip_prefix("all").unwrap_or(scope))
 }
 
 fn has_hint(key: &str) -> bool {
     // These columns hold the person, as an id, a name or an address.
-    !matches!(key, "subscriber" | "subscriberid" | "subscriberemail") && HINTS.iter().any(|hint| key.contains(hint))
+    !matches!(key, "subscriber" | "subscriberid" | "subscriberemail")
+        && HINTS.iter().chain(CERTAIN_HINTS).any(|hint| key.contains(hint))
 }

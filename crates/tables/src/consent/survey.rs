@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::answers::{ANY, Answer, EMPTY, ValueName};
 use super::names::{Format, STATUS_NAMES};
 use super::vocabulary::{ACTIVE_STATUSES, BUSINESS_STATUSES, DELIVERY_FAILURES, TICKS};
-use super::{Consent, ConsentColumn, is_blank};
+use super::{Consent, ConsentColumn, is_blank, read_agreement};
 use crate::columns::MAX_COLUMNS;
 use crate::item::Row;
 use crate::options::Options;
@@ -146,9 +146,7 @@ impl ConsentSurvey {
     /// Returns `None` beyond the limit on columns, which only JSON records with ever new members can reach.
     fn counts_of(&mut self, column: &ConsentColumn) -> Option<&mut ColumnCounts> {
         if !self.positions.contains_key(&column.name) && self.columns.len() < MAX_COLUMNS {
-            let is_certain = column.kind.is_certain;
-            let facts =
-                ColumnFacts { is_certain, is_found_by_values: column.needs_evidence(), ..ColumnFacts::default() };
+            let facts = ColumnFacts { is_found_by_values: column.needs_evidence(), ..ColumnFacts::default() };
             self.positions.insert(column.name.clone(), self.columns.len());
             let name = column.name.clone();
             let is_plain_status = STATUS_NAMES.contains(&comparison_key(&name).as_str());
@@ -178,7 +176,8 @@ impl ConsentSurvey {
     /// yet turn out to be one of numbers or countries.
     #[must_use]
     pub fn is_certain_to_be_skipped(&self, column: &ConsentColumn, consent: Consent) -> bool {
-        consent == Consent::Unknown && !column.needs_evidence() && self.facts(column).may_be_opt_out(consent)
+        let is_settled = column.kind.is_certain || column.kind.format != Format::UnclearFlag;
+        consent == Consent::Unknown && is_settled && !column.needs_evidence() && self.facts(column).is_about_consent
     }
 
     /// Whether any value so far is undecided and may be an opt-out.
@@ -261,18 +260,21 @@ impl ColumnCounts {
             self.has_evidence = self.has_evidence || column.is_evidence(cell);
             self.has_business_status |= BUSINESS_STATUSES.contains(&name.key);
             self.has_delivery_failure |= DELIVERY_FAILURES.contains(&name.key);
-            self.facts.has_refusals |= meaning.is_opt_out() || (is_flag && meaning == Consent::Unknown);
+            // Until the user answers, an empty cell beside nothing but yes may be the no of a checkbox.
+            let open_flag = if is_flag && meaning == Consent::Unknown { read_agreement(cell) } else { None };
+            self.facts.has_refusals |= meaning.is_opt_out() || open_flag == Some(false);
             self.has_ticks |= cell.starts_with(TICKS);
             // Beside `given` and `withdrawn`, an empty cell is only a missing answer.
             let is_missing = name.is_empty() && !matches!(format, Format::EventTime(_) | Format::BounceReason);
-            self.facts.has_subscribers |=
-                meaning == Consent::Subscribed || (meaning == Consent::Neutral && !is_missing);
+            self.facts.has_subscribers |= meaning == Consent::Subscribed
+                || (meaning == Consent::Neutral && !is_missing)
+                || open_flag == Some(true);
         }
         self.has_evidence |= self.has_delivery_failure && self.facts.has_subscribers;
-        let is_opt_in = format == Format::LikelyOptIn && self.has_only_flags == Some(true);
-        self.has_evidence |= is_opt_in && !column.needs_evidence();
-        self.facts.is_certain |= format == Format::OptIn && self.has_evidence;
-        self.facts.is_about_consent = self.facts.is_certain || self.has_evidence || is_opt_in;
+        self.facts.is_certain = column.kind.is_certain
+            || self.has_only_flags == Some(true)
+            || (self.has_evidence && matches!(format, Format::OptIn | Format::UnclearWish));
+        self.facts.is_about_consent = self.facts.is_certain || self.has_evidence;
         let is_known = says_nothing || column.read_known(cell) != Consent::Unknown;
         self.add(ValueCount { name, meaning, is_known, is_cross: column.is_cross(cell), line: row.line, rows: 1 });
         self.facts.is_uniform = matches!(&self.values[..], [only] if self.is_plain_status || only.name.is_empty());

@@ -42,7 +42,7 @@ fn consent_is_read_in_each_format() {
         ("Status", "active", Neutral),
         ("Status", "0", Unknown),
         ("Status", "ｕｎｓｕｂｓｃｒｉｂｅｄ", Unsubscribed),
-        ("DNC", "yes", Unsubscribed),
+        ("DNC", "yes", Unknown),
         ("Contactable", "no", Unsubscribed),
         ("GDPR", "withdrawn", Unknown),
         ("Email hard bounce reason", "UNKNOWN_USER", Bounced),
@@ -55,7 +55,15 @@ fn consent_is_read_in_each_format() {
     ] {
         assert_eq!(column(name, &[]).unwrap().read(cell), expected, "{name} {cell}");
     }
-    for name in ["Unsubscribe link", "OPTIN_TIME", "subscriber", "Cookie consent", "subscription_id", "State"] {
+    for name in [
+        "Unsubscribe link",
+        "OPTIN_TIME",
+        "subscriber",
+        "Cookie consent",
+        "subscription_id",
+        "Opt out of photos",
+        "State",
+    ] {
         assert!(column(name, &[]).is_none_or(|column| column.needs_evidence()), "{name}");
     }
 }
@@ -68,6 +76,8 @@ fn an_answer_decides_a_value_or_all_unknown_ones() {
     assert_eq!(column("Subscribed", &["subscribed:=unsubscribed"]).unwrap().read("NULL"), Unsubscribed);
     assert_eq!(column("Utskick", &["utskick:nej=unsubscribed"]).unwrap().read("Nej"), Unsubscribed);
     assert!(!column("Order", &["*:*=unsubscribed"]).unwrap().read("pending").is_opt_out());
+    let unclear = |answer| column("Wants fewer emails", &[answer]).unwrap().read("yes");
+    assert_eq!(["*:*=subscribed", "wants fewer emails:*=subscribed"].map(unclear), [Unknown, Subscribed]);
     for invalid in ["status=unsubscribed", "status:gone=perhaps", ":gone=subscribed", ""] {
         assert!(Options::default().set("consent", invalid).is_err(), "{invalid}");
     }
@@ -149,9 +159,10 @@ fn consent_is_found_by_the_words_of_a_name_and_by_values() {
         ("Accepts SMS Marketing/Allow Marketing/Receive Newsletter/OK to email/OK to text?/canEmail", "yes/no", "+ -"),
         ("Would you like to receive our offers?/May we contact you/WhatsApp opt-in", "Y/N/", "+ - +?"),
         ("No marketing/Don't email/Do not text/Exclude from mailings/Does not want email", "yes/no/", "- + +"),
-        ("Mailing list/SMS/Email updates/Newsletter signup", "no/yes", "-? +"),
-        ("Emails paused/No bulk email", "yes/no", "+? +?"),
-        ("Email consent withdrawn", "yes/no", "-? -?"),
+        ("Mailing list/SMS/Emails paused/No bulk email/Email consent withdrawn/Do not mail", "yes/no", "-? -?"),
+        ("Would you like to be removed from our mailing list?/Wants fewer emails", "yes/no/maybe", "-? -? -?"),
+        ("Keep me from marketing/Opt out of email campaign/No calls or marketing/Not contacted", "1/0", "-? -?"),
+        ("Wants the monthly newsletter", "x/", "-? -?"),
         ("Consent", "/x", "-? +"),
         ("Consent", "x/✓", "-? +"),
         ("Consent", "/no", "+? -"),
@@ -159,7 +170,7 @@ fn consent_is_found_by_the_words_of_a_name_and_by_values() {
         ("Stage", "lead/customer/unsubscribed", "+ + -"),
         ("Tags", "vip/vip, do-not-contact", "+ -"),
         ("Paid/Email verified/Has email/Newsletter sent/Contact No/Mailing Country/Can edit", "yes/no/", "+ + +"),
-        ("Emails", "0/1/7", "+ + +"),
+        ("Emails/No. of emails", "0/1/7", "+ + +"),
         ("Status", "active/active", "+ +"),
         ("Status/Payment", "cancelled/paid/pending", "+ + +"),
         ("Account", "active/inactive", "+ +"),
@@ -169,7 +180,7 @@ fn consent_is_found_by_the_words_of_a_name_and_by_values() {
         ("Werbewiderspruch/Werbesperre", "ja/nein", "- +"),
         ("Date de désinscription/Date Unsubscribed", "2024-03-12/", "- +"),
         ("Acepta publicidad por SMS", "Sí/No/Baja", "+ - -"),
-        ("Ne pas recevoir les offres/No acepta publicidad", "yes/no", "+? +?"),
+        ("Ne pas recevoir les offres/No acepta publicidad/Widerruf der Werbeeinwilligung", "yes/no", "-? -?"),
         ("Subscription Paid/Promo Used", "yes/no", "+ +"),
         ("Codes", "Do Not Email/No Contact", "- -?"),
         ("Werbeeinwilligung", "erteilt/widerrufen", "+ -"),

@@ -41,7 +41,7 @@ pub(super) const TICKS: [char; 4] = ['✓', '✔', '✅', '☑'];
 
 /// Words in a column's name for the messages that a person can agree to.
 pub(super) const MESSAGES: Words =
-    Words("email emails mail mails mailing mailings sms text texts txt texting whatsapp communication communications");
+    Words("email emails mailing mailings sms text texts txt texting whatsapp communication communications");
 pub(super) const MARKETING: Words = Words(
     "marketing newsletter newsletters promo promos promotions promotional offers news werbung nyhetsbrev nieuwsbrief \
      angebote erbjudanden reklam reclame aanbiedingen offres publicité publicidad promociones ofertas boletín offerte",
@@ -56,23 +56,23 @@ pub(super) const PERMISSIONS: Words = Words(
 );
 pub(super) const REFUSALS: Words = Words(
     "no not dont never stop exclude excluded block blocked suppress suppressed decline declined declines refuse \
-     refused refuses disabled optout optedout unsubscribe unsubscribed kein keine ej inte geen niet ne pas non refus \
+     refused refuses disabled optout optedout unsub unsubscribe unsubscribed kein keine ej inte geen niet ne pas non refus \
      sin não",
-);
-/// Words that can reverse a permission, so that the name is not understood.
-pub(super) const REVERSALS: Words = Words(
-    "withdrawn revoked denied expired missing required needed pending out nicht widerrufen återkallat \
-     ingetrokken retiré retrait revocado retirado revocato negato revogado",
 );
 /// Words that do not change what a name means.
 pub(super) const FILLERS: Words = Words(
-    "e is has do does to by via for from of on in the our me i we and or all any list send join enabled flag y n \
-     subscriber subscription signup preference notifications",
+    "is has be do does would to by via por for from of on in the our me i we you and or all any list send join enabled \
+     flag y n subscriber subscription signup preference notifications",
 );
 /// Words of names such as `Email verified`, which state a fact and not a wish.
 pub(super) const FACTS: Words = Words(
     "verified verification confirmed valid validated sent opened opens clicked clicks delivered received replied \
-     primary html invite invited edit mfa 2fa country state address qualified",
+     primary html invite invited edit mfa 2fa country state address qualified paid used",
+);
+/// Last words of names such as `Unsubscribe link`, whose columns hold details and not the consent itself.
+pub(super) const DETAILS: Words = Words(
+    "id uuid url link token ip name title text version source reason method campaign count plan tier price time \
+     timestamp date at on since until expires start end",
 );
 /// Words for what a person may agree to apart from messages.
 pub(super) const OTHER_SUBJECTS: Words =

@@ -12,19 +12,16 @@ fn parse_with(options: &Options, file: &[u8]) -> Vec<Value> {
             Item::Header(header) => parser = Some(RowParser::new(header, options, None)),
             Item::Row(row) => {
                 assert!(!row.has_joined_rows);
-                results.push(parser.as_ref().unwrap().parse(&row, &ConsentSurvey::default()).map_or_else(
-                    Value::from,
-                    |request| {
-                        let mut body = request.to_body();
-                        if request.has_default_kind {
-                            body["kind"] = "manual".into();
-                        }
-                        if !request.warnings.is_empty() {
-                            body["warnings"] = json!(request.warnings);
-                        }
-                        body
-                    },
-                ));
+                results.push(parser.as_ref().unwrap().parse(&row).map_or_else(Value::from, |request| {
+                    let mut body = request.to_body();
+                    if request.has_default_kind {
+                        body["kind"] = "manual".into();
+                    }
+                    if !request.warnings.is_empty() {
+                        body["warnings"] = json!(request.warnings);
+                    }
+                    body
+                }));
             }
             Item::BadRow(problem) => results.push(problem.message.into()),
             Item::Note(_) | Item::Json { .. } => {}

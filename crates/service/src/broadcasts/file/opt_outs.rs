@@ -142,7 +142,7 @@ impl OptOutFilter {
                 (false, Effect::Skip) => format!("{}{UNDECIDED_SKIPPED}", ConsentColumn::UNRECOGNIZED),
                 (false, _) => format!("{}{UNDECIDED_SENT}", ConsentColumn::UNRECOGNIZED),
             };
-            let detail = format!("{finding}; the consent option says what it means");
+            let detail = format!("{finding}; {}", ConsentColumn::ANSWER_HINT);
             match undecided.iter_mut().find(|warning| warning.column == value.column && warning.detail == detail) {
                 Some(warning) => warning.row_count += value.rows,
                 None => {
