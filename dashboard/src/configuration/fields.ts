@@ -11,6 +11,7 @@ const LABELS = new Map([
   ["dedup_window", "Deduplication window"],
   ["helo", "EHLO name"],
   ["oauth2", "OAuth 2"],
+  ["on_address_change", "If the address changes"],
   ["on_limit", "At the limit"],
   ["sms", "SMS senders"],
 ]);

@@ -84,7 +84,7 @@ function describeEvent(entry: TimelineEntry): [string, Tone?] {
     case "failed_over":
       return ["Moved to another provider", "warning"];
     case "readdressed":
-      return ["Switched to a newer device token or URL"];
+      return ["Switched to a newer address, device token or URL"];
     case "stop_asked":
       return ["Cancellation requested"];
     case "receipt":
