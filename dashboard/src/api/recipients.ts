@@ -65,8 +65,19 @@ export interface Suppression {
   until?: string;
 }
 
+export interface Block {
+  blocked: true;
+  since: string;
+  /** The API key or user that last set it. */
+  by: string;
+  /** Absent after an erasure. */
+  reason?: string;
+}
+
 export interface Recipient {
   stored: Profile | null;
+  /** A node before version 0.7 leaves it out. */
+  block?: Block | { blocked: false };
   /** A node of version 0.2 leaves them out. */
   destinations?: Destination[];
   preferences: Preferences;
@@ -102,6 +113,12 @@ export const listRecipients = (body: { query: string; cursor?: string; reveal: b
 /** With `brand`, the preferences are those in that workspace. */
 export const readRecipient = (recipient: string, brand?: string) =>
   request<Recipient>("POST", "/admin/api/recipient", { body: { recipient, brand } });
+
+export const blockRecipient = (recipient: string, reason: string, options: RequestOptions) =>
+  request("POST", "/admin/api/recipient/block", { ...options, body: { recipient, reason } });
+
+export const unblockRecipient = (recipient: string, options: RequestOptions) =>
+  request("POST", "/admin/api/recipient/unblock", { ...options, body: { recipient } });
 
 /** Finds none if `text` is neither an email address nor a phone number. */
 export async function findSuppressions(text: string): Promise<Suppression[]> {

@@ -15,12 +15,17 @@
   import { changePreference, undoUnsubscribe } from "./preference-actions";
   import { categoriesOf, storedSettings } from "./preference-scope";
 
-  let { preferences }: { preferences: Preferences } = $props();
+  let { preferences, isBlocked }: { preferences: Preferences; isBlocked: boolean } = $props();
 
   let showsUnused = $state(false);
   /** A class's row is also where all of its categories are changed at once. */
   const isUsed = (row: Preference) => row.in_use || categoriesOf(preferences, row).length > 0;
   const rows = $derived(preferences.effective.filter((row) => showsUnused || isUsed(row)));
+
+  function describeUnblocked({ required, receives }: Preference): string {
+    const settings = groupsIn(receives).map((group) => `${channelLabel(group)} ${settingOf(receives, group)}`);
+    return [...(required ? ["Required"] : []), ...settings].join(", ");
+  }
 </script>
 
 <Table
@@ -42,10 +47,15 @@
       {/if}
     </td>
     <td>
-      <div class="row">
-        {#if required}<Badge>Required</Badge>{/if}
-        {#each groupsIn(receives) as group (group)}<SwitchBadge {group} setting={settingOf(receives, group)} />{/each}
-      </div>
+      {#if isBlocked}
+        <div class="row"><Badge tone="danger">Nothing while blocked</Badge></div>
+        <small>After an unblock: {describeUnblocked(preference)}</small>
+      {:else}
+        <div class="row">
+          {#if required}<Badge>Required</Badge>{/if}
+          {#each groupsIn(receives) as group (group)}<SwitchBadge {group} setting={settingOf(receives, group)} />{/each}
+        </div>
+      {/if}
       {#each hasCategories ? storedSettings(preferences, category) : [] as { group, setting, scope }, index (index)}
         <small>
           {group === "all" ? "All channels" : channelLabel(group)} set to {setting} for

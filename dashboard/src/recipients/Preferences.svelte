@@ -16,7 +16,7 @@
   import { removeQuietHours, setQuietHours } from "./preference-actions";
   import PreferenceTable from "./PreferenceTable.svelte";
 
-  let { general }: { general: Preferences } = $props();
+  let { general, isBlocked }: { general: Preferences; isBlocked: boolean } = $props();
 
   /** With more brands than a menu can offer, the id is typed. */
   const MAX_MENU_OPTIONS = 100;
@@ -38,7 +38,7 @@
 
 {#snippet details(preferences: Preferences)}
   {const { quiet_hours, effective_quiet_hours: hours, consents, changed_at, changed_by } = $derived(preferences)}
-  <PreferenceTable {preferences} />
+  <PreferenceTable {preferences} {isBlocked} />
   {#if changed_at && changed_by}<small>
       Last changed <Time at={changed_at} /> by {@render author(changed_by)}.
     </small>{/if}

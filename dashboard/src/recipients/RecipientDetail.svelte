@@ -1,5 +1,6 @@
 <!-- Everything about one person. What keeps messages from them comes first. -->
 <script lang="ts">
+  import Ban from "@lucide/svelte/icons/ban";
   import Download from "@lucide/svelte/icons/download";
   import MailX from "@lucide/svelte/icons/mail-x";
   import Trash from "@lucide/svelte/icons/trash-2";
@@ -21,6 +22,8 @@
   import Skeleton from "../ui/Skeleton.svelte";
   import Tabs from "../ui/Tabs.svelte";
   import RecipientRuns from "../workflows/RecipientRuns.svelte";
+  import { blockAll } from "./block-actions";
+  import BlockNotice from "./BlockNotice.svelte";
   import CapUsage from "./CapUsage.svelte";
   import Destinations from "./Destinations.svelte";
   import Devices from "./Devices.svelte";
@@ -42,6 +45,9 @@
     return rows.find((row) => row.id === id)?.name;
   });
   const name = $derived(recipient.value?.stored?.name ?? mailboxName.value);
+  const block = $derived(recipient.value?.block?.blocked ? recipient.value.block : undefined);
+  // A block belongs to an id, as preferences do, so it would have no effect on a bare address.
+  const canBlock = $derived(recipient.value?.block?.blocked === false && recipient.value.preferences_apply !== false);
   const hasEmail = $derived(recipient.value?.stored === null ? id.includes("@") : !!recipient.value?.stored.email);
   // The audit log masks an address, but not a recipient's id.
   const emailTarget = $derived(recipient.value?.stored ? { recipient: id } : { address: id });
@@ -67,14 +73,17 @@
   {#snippet badges()}
     {#if name}<CopyId value={id} label="recipient id" />{/if}
     {#if recipient.value?.stored === null}<Badge>Not stored</Badge>{/if}
+    {#if block}<Badge tone="danger">Blocked</Badge>{/if}
   {/snippet}
   {#snippet actions()}
     {#if hasEmail}<ActionButton {...stopEmailTo(emailTarget)} permission="help" icon={MailX} />{/if}
+    {#if canBlock}<ActionButton {...blockAll(id)} permission="help" variant="secondary" icon={Ban} />{/if}
     <ActionButton {...exportData(id)} permission="administer" icon={Download} />
     <ActionButton {...erase(id, (result) => (erasure = result))} permission="administer" icon={Trash} />
   {/snippet}
 </PageHeader>
 
+{#if block}<BlockNotice {id} {block} />{/if}
 {#if erasure}<ErasureReport {erasure} />{/if}
 {#if recipient.error}<ErrorState message={recipient.error.message} onretry={recipient.reload} />{/if}
 {#if recipient.value}
@@ -91,7 +100,7 @@
       {#if hasEmail}To opt it out, choose “Stop email to this address”.
       {:else}To opt it out, an operator can add a suppression.{/if}
     </EmptyState>
-  {:else if tab === "preferences"}<Preferences general={preferences} />
+  {:else if tab === "preferences"}<Preferences general={preferences} isBlocked={!!block} />
   {:else if tab === "topics"}<Topics {topics} />
   {:else if tab === "devices"}<Devices devices={stored?.devices ?? []} />
   {:else if tab === "destinations"}<Destinations destinations={recipient.value.destinations ?? []} />

@@ -68,7 +68,7 @@ export const erase = (recipient: string, onerased: (erasure: Erasure) => void): 
   title: "Erase this person's data?",
   description:
     "Cancels their unsent messages, and deletes their notifications, profile, devices, preferences, topics, workflow runs " +
-    "and inbox. This cannot be undone. Suppressions stay in effect, and the audit log records the recipient id.",
+    "and inbox. This cannot be undone. Suppressions and a block stay in effect, and the audit log records the recipient id.",
   danger: true,
   fields: [{ name: "typed", label: "Type the recipient id to confirm", placeholder: recipient }],
   async run(confirmation, { typed }, progress) {

@@ -76,6 +76,8 @@ const WORDINGS = new Map<string, Wording>([
     "POST /admin/api/recipient/resubscribe",
     ["resubscribe", "Resubscribed", (field) => `${personInWorkspace(field)} to ${field("category") || "a category"}`],
   ],
+  ["POST /admin/api/recipient/block", ["block", "Blocked", (field) => `all messages to ${personInWorkspace(field)}`]],
+  ["POST /admin/api/recipient/unblock", ["unblock", "Unblocked", personInWorkspace]],
   ["PUT /v1/categories/*", ["save", "Saved", "category $1"]],
   ["DELETE /v1/categories/*", ["delete", "Deleted", "category $1"]],
   ["POST /admin/api/templates/*", ["send", "Sent", "a test of template $1"]],

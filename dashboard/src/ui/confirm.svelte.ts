@@ -6,7 +6,7 @@ import type { Option } from "./types";
 
 export interface ActionField extends Pick<
   HTMLInputAttributes,
-  "type" | "autocomplete" | "min" | "max" | "pattern" | "placeholder"
+  "type" | "autocomplete" | "min" | "max" | "maxlength" | "pattern" | "placeholder"
 > {
   name: string;
   label: string;

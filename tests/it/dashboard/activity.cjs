@@ -145,6 +145,53 @@ async function showsARecipient(stage) {
   await sees("This link has expired");
 }
 
+async function blocksAndUnblocks(stage) {
+  const { page, api, send, open, click, act, confirm, sees } = stage;
+  const reason = "Died on 2 January, says the bank's branch";
+  const notice = page.locator("main").getByText("All messages to this person are blocked", { exact: true });
+  for (const id of ["otto", "vera"]) await api("PUT", `/v1/recipients/${id}`, { email: "berg@example.com" });
+  const first = await send(mailTo("otto", "Your December statement"));
+  await untilState(stage, first, "accepted");
+  await open(`recipient/${first}`);
+  await click("Block all messages");
+  await page.getByRole("dialog").getByText("Other people at the same address are unaffected").waitFor();
+  await checkScreen(stage, "recipient-block-dialog");
+  await confirm(reason);
+  await notice.waitFor();
+  await sees(/Blocked since .+ by ada\./);
+  await sees(`Reason: ${reason}`);
+  assert.equal(await page.getByRole("button", { name: "Block all messages" }).count(), 0);
+  await click("Preferences");
+  await rowOf(stage, /Nothing while blocked After an unblock: Required/)
+    .first()
+    .waitFor();
+  assert.equal(await page.getByText("Email on", { exact: true }).count(), 0);
+  await checkScreen(stage, "recipient-blocked");
+
+  const suppressed = await send(mailTo("otto", "Your January statement"));
+  await untilState(stage, suppressed, "suppressed");
+  await untilState(stage, await send(mailTo("vera", "Your own statement")), "accepted");
+  await open(`notification/${suppressed}`);
+  await sees("all messages to this recipient are blocked");
+
+  await open(`recipient/${first}`);
+  await act("Unblock");
+  await notice.waitFor({ state: "detached" });
+  await untilState(stage, await send(mailTo("otto", "Your February statement")), "accepted");
+  assert.equal((await api("GET", `/v1/notifications/${suppressed}`)).state, "suppressed");
+
+  // An erasure keeps the block, and leaves its reason nowhere.
+  await act("Block all messages", reason);
+  await click("Erase");
+  await page.getByLabel("Type the recipient id").fill("otto");
+  await confirm();
+  await sees("The reason was erased with the person's data.");
+  await open("audit");
+  await sees("Blocked all messages to otto");
+  await sees("Unblocked otto");
+  assert.doesNotMatch(await page.locator("main").textContent(), /Died on/);
+}
+
 async function exportsAndErases(stage) {
   const { page, api, send, open, click, act, confirm, enter, sees } = stage;
   await api("PUT", "/v1/recipients/max", { email: "max@example.com" });
@@ -234,6 +281,7 @@ async function masksByRole(stage) {
   await sees("k…@example.com");
   await assertMasked();
   assert.deepEqual(await Promise.all(["Show addresses", "Export data", "Erase"].map(buttons)), [0, 0, 0]);
+  assert.equal(await buttons("Block all messages"), 1);
   await click("Recipients");
   await rowOf(stage, /ann a…@example.com/).waitFor();
 
@@ -258,6 +306,7 @@ require("./stage.cjs")(async (stage) => {
   await explainsInThePanel(stage);
   await comparesContentNotTemplates(stage);
   await showsARecipient(stage);
+  await blocksAndUnblocks(stage);
   await exportsAndErases(stage);
   await showsMarkupAsText(stage);
   await masksByRole(stage);
