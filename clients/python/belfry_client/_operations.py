@@ -261,6 +261,22 @@ def delete_recipient(id: str, *, key: str | None = None) -> Call[None]:
     return Call("DELETE", path("/v1/recipients/{id}", id=id), no_content, key=key)
 
 
+def block_recipient(id: str, reason: str, *, key: str | None = None) -> Call[models.RecipientBlock]:
+    """Stops every message to the recipient, including codes and waiting ones. Others at the address are unaffected."""
+    url = path("/v1/recipients/{id}/block", id=id)
+    return Call("PUT", url, json_as(models.RecipientBlock.from_dict), {"reason": reason}, key=key)
+
+
+def unblock_recipient(id: str, *, key: str | None = None) -> Call[None]:
+    """Allows messages to a blocked recipient again. Those that the block has suppressed are not sent."""
+    return Call("DELETE", path("/v1/recipients/{id}/block", id=id), no_content, key=key)
+
+
+def recipient_block(id: str) -> Call[models.RecipientBlock]:
+    """Returns whether the recipient is `blocked`, and if so `since` when, `by` whom and for which `reason`."""
+    return Call("GET", path("/v1/recipients/{id}/block", id=id), json_as(models.RecipientBlock.from_dict))
+
+
 def register_device(
     recipient: str, device_id: str, *, key: str | None = None, **device: Unpack[params.Device]
 ) -> Call[models.StoredDevice]:
@@ -378,12 +394,16 @@ def send_code(key: str, **fields: Unpack[params.NewCode]) -> Call[CodeSent]:
     return Call("POST", "/v1/codes", receipt_as(CodeSent.parse), json_body(fields), checked_key(key))
 
 
-def check_code(*, recipient: str, purpose: str, code: str, key: str | None = None) -> Call[CodeChecked]:
+def check_code(
+    *, recipient: str, purpose: str, code: str, key: str | None = None, binding: str | None = None
+) -> Call[CodeChecked]:
     """Checks a code that the user entered. A wrong code does not raise, so test `valid`.
 
     Each call gets a random idempotency key. Pass `key` only to retry the same form submission yourself, and never
-    derive it from the code.
+    derive it from the code. A code that was sent with a `binding` is valid only with the same text.
     """
     body = {"recipient": recipient, "purpose": purpose, "code": code}
+    if binding is not None:
+        body["binding"] = binding
     key = str(uuid4()) if key is None else checked_key(key)
     return Call("POST", "/v1/codes/check", json_as(CodeChecked.from_dict), body, key)

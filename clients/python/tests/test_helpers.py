@@ -117,6 +117,13 @@ class HelperTests:
         self.assertEqual([check.valid for check in checks], [True, True, False])
         self.assertEqual([bool(check) for check in checks], [True, True, False])
 
+    def test_a_code_with_a_binding_is_valid_only_with_it(self):
+        belfry, result, holder = self.belfry, self.result, {"recipient": self.name, "purpose": "payment"}
+        result(belfry.send_code(self.name, to={"email": self.email}, binding="5 EUR", **holder))
+        code = re.search(r"\d{6}", result(belfry.mailbox(self.email).next(60)).message.subject)[0]
+        checks = [result(belfry.check_code(code=code, binding=text, **holder)) for text in (None, "9 EUR", "5 EUR")]
+        self.assertEqual([check.valid for check in checks], [False, False, True])
+
     def test_a_recipient_and_their_devices_are_stored_read_and_deleted(self):
         belfry, result, id = self.belfry, self.result, f"org:{self.email}"
         result(belfry.put_recipient(id, email=self.email, phone=None, locale="sv", attributes={"plan": "pro"}))
@@ -128,6 +135,14 @@ class HelperTests:
         self.assertEqual(result(belfry.read_recipient(id)).devices, [])
         result(belfry.delete_recipient(id))
         self.assertRaisesRegex(Refused, "not_found", lambda: result(belfry.read_recipient(id)))
+
+    def test_a_recipient_is_blocked_and_unblocked(self):
+        belfry, result, id = self.belfry, self.result, f"org:{self.email}"
+        block = result(belfry.block_recipient(id, "deceased"))
+        self.assertEqual((block.blocked, block.reason), (True, "deceased"))
+        self.assertEqual(result(belfry.recipient_block(id)), block)
+        result(belfry.unblock_recipient(id))
+        self.assertEqual(result(belfry.recipient_block(id)).to_dict(), {"blocked": False})
 
     def test_a_numeric_id_and_a_missing_api_key_are_named_in_the_error(self):
         with self.assertRaisesRegex(TypeError, "recipient must be a string, not int"):

@@ -7,6 +7,7 @@ export type ProfilePatch = Schemas["ProfilePatch"];
 export type InlineRecipient = Schemas["InlineRecipient"];
 export type ImportedRecipient = Schemas["ImportedRecipient"];
 export type StoredRecipient = Schemas["StoredRecipient"];
+export type RecipientBlock = Schemas["RecipientBlock"];
 export type Device = Schemas["Device"];
 export type StoredDevice = Schemas["StoredDevice"];
 export type NewDestination = Schemas["NewDestination"];
@@ -44,6 +45,12 @@ export declare abstract class RecipientMethods {
     readRecipient(id: string, { signal }?: CallOptions): Promise<StoredRecipient>;
     /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
     deleteRecipient(id: string, options?: ActionOptions): Promise<void>;
+    /** Stops every message to the recipient, including codes and waiting messages. Others at the same address are unaffected. */
+    blockRecipient(id: string, reason: string, options?: ActionOptions): Promise<RecipientBlock>;
+    /** Allows messages to a blocked recipient again. Those that the block has suppressed are not sent. */
+    unblockRecipient(id: string, options?: ActionOptions): Promise<void>;
+    /** Returns whether the recipient is `blocked`, and if so `since` when, `by` whom and for which `reason`. */
+    recipientBlock(id: string, { signal }?: CallOptions): Promise<RecipientBlock>;
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
     registerDevice(recipient: string, deviceId: string, device: Device, options?: ActionOptions): Promise<StoredDevice>;
     removeDevice(recipient: string, deviceId: string, options?: ActionOptions): Promise<void>;
@@ -83,6 +90,7 @@ export declare abstract class RecipientMethods {
     /**
      * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
      * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
+     * A code that was sent with a `binding` is valid only with the same text.
      */
     checkCode(check: CodeCheck, { key, signal }?: CallOptions & {
         key?: string;

@@ -29,6 +29,18 @@ export class RecipientMethods {
     async deleteRecipient(id, options = {}) {
         unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), ...withKey(options) }));
     }
+    /** Stops every message to the recipient, including codes and waiting messages. Others at the same address are unaffected. */
+    async blockRecipient(id, reason, options = {}) {
+        return unwrap(await this.api.PUT("/v1/recipients/{id}/block", { params: inPath({ id }), body: { reason }, ...withKey(options) }));
+    }
+    /** Allows messages to a blocked recipient again. Those that the block has suppressed are not sent. */
+    async unblockRecipient(id, options = {}) {
+        unwrap(await this.api.DELETE("/v1/recipients/{id}/block", { params: inPath({ id }), ...withKey(options) }));
+    }
+    /** Returns whether the recipient is `blocked`, and if so `since` when, `by` whom and for which `reason`. */
+    async recipientBlock(id, { signal } = {}) {
+        return unwrap(await this.api.GET("/v1/recipients/{id}/block", { params: inPath({ id }), signal }));
+    }
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
     async registerDevice(recipient, deviceId, device, options = {}) {
         const params = inPath({ id: recipient, device: deviceId });
@@ -105,6 +117,7 @@ export class RecipientMethods {
     /**
      * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
      * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
+     * A code that was sent with a `binding` is valid only with the same text.
      */
     async checkCode(check, { key = retryKey(), signal } = {}) {
         const params = { header: { "Idempotency-Key": checked(key) } };

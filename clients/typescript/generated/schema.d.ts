@@ -599,8 +599,8 @@ export interface paths {
         put?: never;
         /**
          * Send a login code
-         * @description Sends the current code again if at least a third of its lifetime remains, otherwise a new code. A request with a new
-         *     idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
+         * @description Sends the current code with the same `binding` again if at least a third of its lifetime remains, otherwise a new code.
+         *     A request with a new idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
          */
         post: operations["send_code"];
         delete?: never;
@@ -1763,7 +1763,8 @@ export interface paths {
         get: operations["recipient"];
         /**
          * Create or update a recipient
-         * @description Replaces the stored profile; the recipient's devices are unchanged. Idempotent.
+         * @description Replaces the stored profile, except the fields that a higher `sequence` has set. The recipient's devices are
+         *     unchanged. Idempotent.
          */
         put: operations["put_recipient"];
         post?: never;
@@ -1781,6 +1782,36 @@ export interface paths {
          * @description Applies a JSON merge patch (RFC 7396) atomically, and creates the recipient if needed. Idempotent.
          */
         patch: operations["patch_recipient"];
+        trace?: never;
+    };
+    "/v1/recipients/{id}/block": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a recipient's block
+         * @description Requires a key with `read` or `send`.
+         */
+        get: operations["recipient_block"];
+        /**
+         * Block a recipient
+         * @description Suppresses every message to this ID, in every class and on every channel, including codes, the inbox and the messages
+         *     that are waiting. Other recipients at the same address are unaffected. The recipient need not be stored, and the
+         *     block survives their deletion and erasure. Idempotent.
+         */
+        put: operations["block_recipient"];
+        post?: never;
+        /**
+         * Unblock a recipient
+         * @description Messages that the block has suppressed stay suppressed. Idempotent.
+         */
+        delete: operations["unblock_recipient"];
+        options?: never;
+        head?: never;
+        patch?: never;
         trace?: never;
     };
     "/v1/recipients/{id}/destinations": {
@@ -3957,6 +3988,8 @@ export interface components {
         /** @enum {string} */
         CodeChannel: "email" | "sms" | "whatsapp" | "push";
         CodeCheck: {
+            /** @description The text that the code was requested with, if any. Build it from what you are about to carry out. */
+            binding?: string;
             /** @description The code as the user typed it. Spaces and hyphens are ignored. */
             code: string;
             /** @example login */
@@ -4634,6 +4667,8 @@ export interface components {
             data: components["schemas"]["EventSource"][];
         };
         ExportPage: {
+            /** @description Present on the first page if the recipient is blocked. */
+            block?: components["schemas"]["RecipientBlock"];
             /** @description On the first page, if there are any. Their URLs are credentials, and stay masked. */
             destinations?: components["schemas"]["Destination"][];
             has_more: boolean;
@@ -4810,6 +4845,12 @@ export interface components {
             /** @description A phone number in E.164 format. */
             phone?: string | null;
             /**
+             * Format: int64
+             * @description Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A field that was set or
+             *     removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
+             */
+            sequence?: number | null;
+            /**
              * @description An IANA time zone.
              * @example Europe/Stockholm
              */
@@ -4965,6 +5006,12 @@ export interface components {
             /** @description For a recipient who has preferences already, only the opt-outs are stored. */
             preferences?: components["schemas"]["Preferences"];
             /**
+             * Format: int64
+             * @description Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A field that was set or
+             *     removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
+             */
+            sequence?: number | null;
+            /**
              * @description An IANA time zone.
              * @example Europe/Stockholm
              */
@@ -5116,6 +5163,12 @@ export interface components {
             name?: string | null;
             /** @description A phone number in E.164 format. */
             phone?: string | null;
+            /**
+             * Format: int64
+             * @description Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A field that was set or
+             *     removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
+             */
+            sequence?: number | null;
             /**
              * @description An IANA time zone.
              * @example Europe/Stockholm
@@ -5317,6 +5370,10 @@ export interface components {
         NewBatch: {
             items: components["schemas"]["BatchItem"][];
         };
+        NewBlock: {
+            /** @description Why the recipient is blocked, for support staff. It is never sent to anyone. */
+            reason: string;
+        };
         /** @description The values of a brand. All of them are plain text. */
         NewBrand: {
             /**
@@ -5419,6 +5476,11 @@ export interface components {
             track?: components["schemas"]["Tracked"][];
         };
         NewCode: {
+            /**
+             * @description What the code approves, such as a payment's id, amount and payee. The code is valid only in a check with the
+             *     same text, and another text gets another code. Only a keyed hash is stored, and the template does not receive it.
+             */
+            binding?: string;
             /** @description The id of the brand to send with. Defaults to the brand named `default`, if there is one. */
             brand?: string;
             /**
@@ -6354,6 +6416,12 @@ export interface components {
             /** @description A phone number in E.164 format. */
             phone?: string;
             /**
+             * Format: int64
+             * @description Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A field that was set or
+             *     removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
+             */
+            sequence?: number;
+            /**
              * @description An IANA time zone.
              * @example Europe/Stockholm
              */
@@ -6384,6 +6452,12 @@ export interface components {
             name?: string | null;
             /** @description A phone number in E.164 format. */
             phone?: string | null;
+            /**
+             * Format: int64
+             * @description Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A field that was set or
+             *     removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
+             */
+            sequence?: number | null;
             /**
              * @description An IANA time zone.
              * @example Europe/Stockholm
@@ -6636,6 +6710,16 @@ export interface components {
             time_zone?: string;
             /** @description A URL, or `endpoint:` followed by the name of a registered endpoint. */
             webhook?: string;
+        };
+        /** @description Whether a recipient is blocked. The other fields are present only if they are. */
+        RecipientBlock: {
+            blocked: boolean;
+            /** @description The API key or dashboard user that last set the block. */
+            by?: string;
+            /** @description Absent after an erasure. */
+            reason?: string;
+            /** Format: date-time */
+            since?: string;
         };
         RecipientChanges: {
             recipients: components["schemas"]["ImportedRecipient"][];
@@ -7796,7 +7880,7 @@ export interface components {
             skipped_routes: string[];
         };
         /** @enum {string} */
-        Why: "ok" | "content_refused" | "policy_refused" | "no_such_recipient" | "recipient_refused" | "not_supported" | "render_failed" | "bad_number" | "not_allowed" | "phone_unreachable" | "too_large" | "try_later" | "rate_limited" | "unreachable" | "tls_failed" | "timed_out_before" | "credential_refused" | "timed_out_after" | "cut_after" | "shut_down" | "panicked" | "worker_died" | "provider_failed" | "unrecognised" | "lease_lost" | "looked_up_absent" | "bad_token" | "token_malformed" | "internal_endpoint" | "wrong_app" | "token_newer" | "setup_refused" | "third_party_refused" | "clock_skew" | "device_removed" | "device_dead" | "device_quarantined" | "device_moved" | "bounced_before" | "sender_stopped" | "blocked_by_hand" | "complained" | "unsubscribed" | "turned_off" | "not_asked_for" | "cap_reached" | "blocked_by_policy" | "endpoint_refused" | "endpoint_gone" | "endpoint_removed" | "quota_exceeded" | "account_refused" | "sender_refused" | "record_lost" | "destination_removed" | "edited" | "possible_duplicate" | "recipient_removed" | "address_removed";
+        Why: "ok" | "content_refused" | "policy_refused" | "no_such_recipient" | "recipient_refused" | "not_supported" | "render_failed" | "bad_number" | "not_allowed" | "phone_unreachable" | "too_large" | "try_later" | "rate_limited" | "unreachable" | "tls_failed" | "timed_out_before" | "credential_refused" | "timed_out_after" | "cut_after" | "shut_down" | "panicked" | "worker_died" | "provider_failed" | "unrecognised" | "lease_lost" | "looked_up_absent" | "bad_token" | "token_malformed" | "internal_endpoint" | "wrong_app" | "token_newer" | "setup_refused" | "third_party_refused" | "clock_skew" | "device_removed" | "device_dead" | "device_quarantined" | "device_moved" | "bounced_before" | "sender_stopped" | "blocked_by_hand" | "complained" | "unsubscribed" | "turned_off" | "not_asked_for" | "cap_reached" | "blocked_by_policy" | "endpoint_refused" | "endpoint_gone" | "endpoint_removed" | "quota_exceeded" | "account_refused" | "sender_refused" | "record_lost" | "destination_removed" | "edited" | "possible_duplicate" | "recipient_removed" | "address_removed" | "recipient_blocked";
         Withdrawal: {
             /** @description `false` if messages remain, which Belfry removes in the background. */
             done: boolean;
@@ -8758,7 +8842,7 @@ export interface components {
     parameters: never;
     requestBodies: never;
     headers: {
-        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `content_not_rendered`, `code_may_use_stored_address`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, and more may be added. */
+        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, and more may be added. */
         "Belfry-Warning": string;
         /** @description The API key's remaining allowance on this node. Present if rate limiting is configured and the request was counted or exceeded the limit. */
         RateLimit: string;
@@ -10387,6 +10471,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["not_in_this_state.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -10440,6 +10525,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["not_in_this_state.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -13494,6 +13580,133 @@ export interface operations {
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
             503: components["responses"]["store_unavailable-busy.metered"];
+        };
+    };
+    recipient_block: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: components["schemas"]["Identifier"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Whether the recipient is blocked. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RecipientBlock"];
+                };
+            };
+            400: components["responses"]["bad_parameter.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            415: components["responses"]["unsupported_encoding.metered"];
+            421: components["responses"]["misdirected.metered"];
+            422: components["responses"]["invalid.metered"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable.metered"];
+        };
+    };
+    block_recipient: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                id: components["schemas"]["Identifier"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "reason": "The customer has died."
+                 *     }
+                 */
+                "application/json": components["schemas"]["NewBlock"];
+            };
+        };
+        responses: {
+            /** @description The recipient is blocked. */
+            200: {
+                headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RecipientBlock"];
+                };
+            };
+            400: components["responses"]["bad_parameter-invalid_json-bad_body.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["not_in_this_state.metered"];
+            413: components["responses"]["body_too_large.metered"];
+            415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
+            421: components["responses"]["misdirected.metered"];
+            422: components["responses"]["invalid.metered"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable-busy.metered"];
+        };
+    };
+    unblock_recipient: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                id: components["schemas"]["Identifier"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The recipient is not blocked. */
+            204: {
+                headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            400: components["responses"]["bad_parameter.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
+            415: components["responses"]["unsupported_encoding.metered"];
+            421: components["responses"]["misdirected.metered"];
+            422: components["responses"]["invalid.metered"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable.metered"];
         };
     };
     destinations: {

@@ -11,6 +11,7 @@ export type ProfilePatch = Schemas["ProfilePatch"];
 export type InlineRecipient = Schemas["InlineRecipient"];
 export type ImportedRecipient = Schemas["ImportedRecipient"];
 export type StoredRecipient = Schemas["StoredRecipient"];
+export type RecipientBlock = Schemas["RecipientBlock"];
 export type Device = Schemas["Device"];
 export type StoredDevice = Schemas["StoredDevice"];
 export type NewDestination = Schemas["NewDestination"];
@@ -71,6 +72,21 @@ export abstract class RecipientMethods {
   /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
   async deleteRecipient(id: string, options: ActionOptions = {}): Promise<void> {
     unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), ...withKey(options) }));
+  }
+
+  /** Stops every message to the recipient, including codes and waiting messages. Others at the same address are unaffected. */
+  async blockRecipient(id: string, reason: string, options: ActionOptions = {}): Promise<RecipientBlock> {
+    return unwrap(await this.api.PUT("/v1/recipients/{id}/block", { params: inPath({ id }), body: { reason }, ...withKey(options) }));
+  }
+
+  /** Allows messages to a blocked recipient again. Those that the block has suppressed are not sent. */
+  async unblockRecipient(id: string, options: ActionOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/recipients/{id}/block", { params: inPath({ id }), ...withKey(options) }));
+  }
+
+  /** Returns whether the recipient is `blocked`, and if so `since` when, `by` whom and for which `reason`. */
+  async recipientBlock(id: string, { signal }: CallOptions = {}): Promise<RecipientBlock> {
+    return unwrap(await this.api.GET("/v1/recipients/{id}/block", { params: inPath({ id }), signal }));
   }
 
   /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
@@ -174,6 +190,7 @@ export abstract class RecipientMethods {
   /**
    * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
    * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
+   * A code that was sent with a `binding` is valid only with the same text.
    */
   async checkCode(check: CodeCheck, { key = retryKey(), signal }: CallOptions & { key?: string } = {}): Promise<CodeChecked> {
     const params = { header: { "Idempotency-Key": checked(key) } };

@@ -69,6 +69,15 @@ test("a recipient and their devices are stored, read and deleted", async () => {
   await assert.rejects(belfry.readRecipient(id), { code: "not_found" });
 });
 
+test("a recipient is blocked and unblocked", async () => {
+  const id = "org:otto@example.com";
+  const block = await belfry.blockRecipient(id, "deceased");
+  assert.deepEqual([block.blocked, block.reason], [true, "deceased"]);
+  assert.deepEqual(await belfry.recipientBlock(id), block);
+  await belfry.unblockRecipient(id);
+  assert.deepEqual(await belfry.recipientBlock(id), { blocked: false });
+});
+
 test("preferences are replaced, read and reset", async () => {
   await belfry.putPreferences("pia", { categories: { marketing: { email: false } } });
   assert.deepEqual((await belfry.readPreferences("pia")).categories, { marketing: { email: false } });

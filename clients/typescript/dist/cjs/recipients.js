@@ -32,6 +32,18 @@ class RecipientMethods {
     async deleteRecipient(id, options = {}) {
         (0, calls_js_1.unwrap)(await this.api.DELETE("/v1/recipients/{id}", { params: (0, calls_js_1.inPath)({ id }), ...(0, calls_js_1.withKey)(options) }));
     }
+    /** Stops every message to the recipient, including codes and waiting messages. Others at the same address are unaffected. */
+    async blockRecipient(id, reason, options = {}) {
+        return (0, calls_js_1.unwrap)(await this.api.PUT("/v1/recipients/{id}/block", { params: (0, calls_js_1.inPath)({ id }), body: { reason }, ...(0, calls_js_1.withKey)(options) }));
+    }
+    /** Allows messages to a blocked recipient again. Those that the block has suppressed are not sent. */
+    async unblockRecipient(id, options = {}) {
+        (0, calls_js_1.unwrap)(await this.api.DELETE("/v1/recipients/{id}/block", { params: (0, calls_js_1.inPath)({ id }), ...(0, calls_js_1.withKey)(options) }));
+    }
+    /** Returns whether the recipient is `blocked`, and if so `since` when, `by` whom and for which `reason`. */
+    async recipientBlock(id, { signal } = {}) {
+        return (0, calls_js_1.unwrap)(await this.api.GET("/v1/recipients/{id}/block", { params: (0, calls_js_1.inPath)({ id }), signal }));
+    }
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
     async registerDevice(recipient, deviceId, device, options = {}) {
         const params = (0, calls_js_1.inPath)({ id: recipient, device: deviceId });
@@ -108,6 +120,7 @@ class RecipientMethods {
     /**
      * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
      * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
+     * A code that was sent with a `binding` is valid only with the same text.
      */
     async checkCode(check, { key = (0, calls_js_1.retryKey)(), signal } = {}) {
         const params = { header: { "Idempotency-Key": (0, calls_js_1.checked)(key) } };

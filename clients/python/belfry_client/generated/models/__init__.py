@@ -165,6 +165,7 @@ from .missed_group import MissedGroup
 from .missed_messages import MissedMessages
 from .missed_runs import MissedRuns
 from .new_batch import NewBatch
+from .new_block import NewBlock
 from .new_brand import NewBrand
 from .new_brand_data import NewBrandData
 from .new_broadcast import NewBroadcast
@@ -277,6 +278,7 @@ from .receipt import Receipt
 from .receipt_delivery import ReceiptDelivery
 from .receipt_skipped_channels import ReceiptSkippedChannels
 from .recipient import Recipient
+from .recipient_block import RecipientBlock
 from .recipient_changes import RecipientChanges
 from .recipient_token import RecipientToken
 from .recipient_topic import RecipientTopic
@@ -586,6 +588,7 @@ __all__ = (
     "MissedMessages",
     "MissedRuns",
     "NewBatch",
+    "NewBlock",
     "NewBrand",
     "NewBrandData",
     "NewBroadcast",
@@ -698,6 +701,7 @@ __all__ = (
     "ReceiptDelivery",
     "ReceiptSkippedChannels",
     "Recipient",
+    "RecipientBlock",
     "RecipientChanges",
     "RecipientsAudience",
     "RecipientToken",

@@ -5,6 +5,8 @@ from typing import Any, TypeVar
 
 from attrs import define as _attrs_define
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="CodeCheck")
 
 
@@ -15,11 +17,14 @@ class CodeCheck:
         code (str): The code as the user typed it. Spaces and hyphens are ignored.
         purpose (str):
         recipient (str):
+        binding (str | Unset): The text that the code was requested with, if any. Build it from what you are about to
+            carry out.
     """
 
     code: str
     purpose: str
     recipient: str
+    binding: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         code = self.code
@@ -27,6 +32,8 @@ class CodeCheck:
         purpose = self.purpose
 
         recipient = self.recipient
+
+        binding = self.binding
 
         field_dict: dict[str, Any] = {}
 
@@ -37,6 +44,8 @@ class CodeCheck:
                 "recipient": recipient,
             }
         )
+        if binding is not UNSET:
+            field_dict["binding"] = binding
 
         return field_dict
 
@@ -49,10 +58,13 @@ class CodeCheck:
 
         recipient = d.pop("recipient")
 
+        binding = d.pop("binding", UNSET)
+
         code_check = cls(
             code=code,
             purpose=purpose,
             recipient=recipient,
+            binding=binding,
         )
 
         return code_check

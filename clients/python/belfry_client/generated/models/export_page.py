@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from ..models.exported_workflow_step_data import ExportedWorkflowStepData
     from ..models.exported_workflow_trigger import ExportedWorkflowTrigger
     from ..models.inbox_message import InboxMessage
+    from ..models.recipient_block import RecipientBlock
     from ..models.recipient_topic import RecipientTopic
     from ..models.stored_recipient import StoredRecipient
     from ..models.suppression import Suppression
@@ -34,6 +35,7 @@ class ExportPage:
         notifications (list[ExportedNotification]):
         suppressions (list[Suppression]): Suppressions of the addresses on this page. The same suppression may appear on
             several pages.
+        block (RecipientBlock | Unset): Whether a recipient is blocked. The other fields are present only if they are.
         destinations (list[Destination] | Unset): On the first page, if there are any. Their URLs are credentials, and
             stay masked.
         next_cursor (str | Unset): Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty
@@ -66,6 +68,7 @@ class ExportPage:
     destinations: list[Destination] | Unset = UNSET
     step_data: list[ExportedWorkflowStepData] | Unset = UNSET
     replies: list[ExportedReply] | Unset = UNSET
+    block: RecipientBlock | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -85,6 +88,10 @@ class ExportPage:
         for suppressions_item_data in self.suppressions:
             suppressions_item = suppressions_item_data.to_dict()
             suppressions.append(suppressions_item)
+
+        block: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.block, Unset):
+            block = self.block.to_dict()
 
         destinations: list[dict[str, Any]] | Unset = UNSET
         if not isinstance(self.destinations, Unset):
@@ -148,6 +155,8 @@ class ExportPage:
                 "suppressions": suppressions,
             }
         )
+        if block is not UNSET:
+            field_dict["block"] = block
         if destinations is not UNSET:
             field_dict["destinations"] = destinations
         if next_cursor is not UNSET:
@@ -179,6 +188,7 @@ class ExportPage:
         from ..models.exported_workflow_step_data import ExportedWorkflowStepData  # noqa: PLC0415
         from ..models.exported_workflow_trigger import ExportedWorkflowTrigger  # noqa: PLC0415
         from ..models.inbox_message import InboxMessage  # noqa: PLC0415
+        from ..models.recipient_block import RecipientBlock  # noqa: PLC0415
         from ..models.recipient_topic import RecipientTopic  # noqa: PLC0415
         from ..models.stored_recipient import StoredRecipient  # noqa: PLC0415
         from ..models.suppression import Suppression  # noqa: PLC0415
@@ -206,6 +216,13 @@ class ExportPage:
             suppressions_item = Suppression.from_dict(suppressions_item_data)
 
             suppressions.append(suppressions_item)
+
+        _block = d.pop("block", UNSET)
+        block: RecipientBlock | Unset
+        if isinstance(_block, Unset):
+            block = UNSET
+        else:
+            block = RecipientBlock.from_dict(_block)
 
         _destinations = d.pop("destinations", UNSET)
         destinations: list[Destination] | Unset = UNSET
@@ -282,6 +299,7 @@ class ExportPage:
             inbox=inbox,
             notifications=notifications,
             suppressions=suppressions,
+            block=block,
             destinations=destinations,
             next_cursor=next_cursor,
             preferences=preferences,

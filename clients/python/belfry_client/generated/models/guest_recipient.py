@@ -27,6 +27,9 @@ class GuestRecipient:
         locale (None | str | Unset): A language tag.
         name (None | str | Unset): The display name, for templates and an email's To header.
         phone (None | str | Unset): A phone number in E.164 format.
+        sequence (int | None | Unset): Orders the writes of this profile, such as the user's `updated_at` in
+            milliseconds. A field that was set or
+            removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
         time_zone (None | str | Unset): An IANA time zone.
     """
 
@@ -37,6 +40,7 @@ class GuestRecipient:
     name: None | str | Unset = UNSET
     phone: None | str | Unset = UNSET
     time_zone: None | str | Unset = UNSET
+    sequence: int | None | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.guest_recipient_attributes_type_0 import GuestRecipientAttributesType0  # noqa: PLC0415
@@ -76,6 +80,12 @@ class GuestRecipient:
         else:
             phone = self.phone
 
+        sequence: int | None | Unset
+        if isinstance(self.sequence, Unset):
+            sequence = UNSET
+        else:
+            sequence = self.sequence
+
         time_zone: None | str | Unset
         if isinstance(self.time_zone, Unset):
             time_zone = UNSET
@@ -99,6 +109,8 @@ class GuestRecipient:
             field_dict["name"] = name
         if phone is not UNSET:
             field_dict["phone"] = phone
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
         if time_zone is not UNSET:
             field_dict["time_zone"] = time_zone
 
@@ -170,6 +182,15 @@ class GuestRecipient:
 
         phone = _parse_phone(d.pop("phone", UNSET))
 
+        def _parse_sequence(data: object) -> int | None | Unset:
+            if data is None:
+                return data
+            if isinstance(data, Unset):
+                return data
+            return cast(int | None | Unset, data)
+
+        sequence = _parse_sequence(d.pop("sequence", UNSET))
+
         def _parse_time_zone(data: object) -> None | str | Unset:
             if data is None:
                 return data
@@ -186,6 +207,7 @@ class GuestRecipient:
             locale=locale,
             name=name,
             phone=phone,
+            sequence=sequence,
             time_zone=time_zone,
         )
 

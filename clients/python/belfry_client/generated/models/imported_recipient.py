@@ -34,6 +34,9 @@ class ImportedRecipient:
         name (None | str | Unset): The display name, for templates and an email's To header.
         phone (None | str | Unset): A phone number in E.164 format.
         preferences (Preferences | Unset): A recipient's preferences: the general ones, or those in one workspace.
+        sequence (int | None | Unset): Orders the writes of this profile, such as the user's `updated_at` in
+            milliseconds. A field that was set or
+            removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
         time_zone (None | str | Unset): An IANA time zone.
     """
 
@@ -47,6 +50,7 @@ class ImportedRecipient:
     phone: None | str | Unset = UNSET
     preferences: Preferences | Unset = UNSET
     time_zone: None | str | Unset = UNSET
+    sequence: int | None | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.imported_recipient_attributes_type_0 import ImportedRecipientAttributesType0  # noqa: PLC0415
@@ -102,6 +106,12 @@ class ImportedRecipient:
         if not isinstance(self.preferences, Unset):
             preferences = self.preferences.to_dict()
 
+        sequence: int | None | Unset
+        if isinstance(self.sequence, Unset):
+            sequence = UNSET
+        else:
+            sequence = self.sequence
+
         time_zone: None | str | Unset
         if isinstance(self.time_zone, Unset):
             time_zone = UNSET
@@ -131,6 +141,8 @@ class ImportedRecipient:
             field_dict["phone"] = phone
         if preferences is not UNSET:
             field_dict["preferences"] = preferences
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
         if time_zone is not UNSET:
             field_dict["time_zone"] = time_zone
 
@@ -223,6 +235,15 @@ class ImportedRecipient:
         else:
             preferences = Preferences.from_dict(_preferences)
 
+        def _parse_sequence(data: object) -> int | None | Unset:
+            if data is None:
+                return data
+            if isinstance(data, Unset):
+                return data
+            return cast(int | None | Unset, data)
+
+        sequence = _parse_sequence(d.pop("sequence", UNSET))
+
         def _parse_time_zone(data: object) -> None | str | Unset:
             if data is None:
                 return data
@@ -242,6 +263,7 @@ class ImportedRecipient:
             name=name,
             phone=phone,
             preferences=preferences,
+            sequence=sequence,
             time_zone=time_zone,
         )
 

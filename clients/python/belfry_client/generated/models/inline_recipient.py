@@ -29,6 +29,9 @@ class InlineRecipient:
         locale (None | str | Unset): A language tag.
         name (None | str | Unset): The display name, for templates and an email's To header.
         phone (None | str | Unset): A phone number in E.164 format.
+        sequence (int | None | Unset): Orders the writes of this profile, such as the user's `updated_at` in
+            milliseconds. A field that was set or
+            removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
         time_zone (None | str | Unset): An IANA time zone.
     """
 
@@ -40,6 +43,7 @@ class InlineRecipient:
     name: None | str | Unset = UNSET
     phone: None | str | Unset = UNSET
     time_zone: None | str | Unset = UNSET
+    sequence: int | None | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.inline_recipient_attributes_type_0 import InlineRecipientAttributesType0  # noqa: PLC0415
@@ -84,6 +88,12 @@ class InlineRecipient:
         else:
             phone = self.phone
 
+        sequence: int | None | Unset
+        if isinstance(self.sequence, Unset):
+            sequence = UNSET
+        else:
+            sequence = self.sequence
+
         time_zone: None | str | Unset
         if isinstance(self.time_zone, Unset):
             time_zone = UNSET
@@ -109,6 +119,8 @@ class InlineRecipient:
             field_dict["name"] = name
         if phone is not UNSET:
             field_dict["phone"] = phone
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
         if time_zone is not UNSET:
             field_dict["time_zone"] = time_zone
 
@@ -183,6 +195,15 @@ class InlineRecipient:
 
         phone = _parse_phone(d.pop("phone", UNSET))
 
+        def _parse_sequence(data: object) -> int | None | Unset:
+            if data is None:
+                return data
+            if isinstance(data, Unset):
+                return data
+            return cast(int | None | Unset, data)
+
+        sequence = _parse_sequence(d.pop("sequence", UNSET))
+
         def _parse_time_zone(data: object) -> None | str | Unset:
             if data is None:
                 return data
@@ -200,6 +221,7 @@ class InlineRecipient:
             locale=locale,
             name=name,
             phone=phone,
+            sequence=sequence,
             time_zone=time_zone,
         )
 

@@ -22,6 +22,10 @@ class NewCode:
     Attributes:
         purpose (str): What the code is for. A code is valid only for the purpose it was issued for.
         recipient (str): Your ID for the recipient. The recipient does not have to be stored.
+        binding (str | Unset): What the code approves, such as a payment's id, amount and payee. The code is valid only
+            in a check with the
+            same text, and another text gets another code. Only a keyed hash is stored, and the template does not receive
+            it.
         brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
         channels (list[CodeChannel] | Unset): Channels to try in order; each is used only if the earlier ones failed.
             Defaults to the channels of the class
@@ -41,11 +45,14 @@ class NewCode:
     template: str | Unset = UNSET
     to: CodeAddresses | Unset = UNSET
     brand: str | Unset = UNSET
+    binding: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         purpose = self.purpose
 
         recipient = self.recipient
+
+        binding = self.binding
 
         brand = self.brand
 
@@ -76,6 +83,8 @@ class NewCode:
                 "recipient": recipient,
             }
         )
+        if binding is not UNSET:
+            field_dict["binding"] = binding
         if brand is not UNSET:
             field_dict["brand"] = brand
         if channels is not UNSET:
@@ -100,6 +109,8 @@ class NewCode:
         purpose = d.pop("purpose")
 
         recipient = d.pop("recipient")
+
+        binding = d.pop("binding", UNSET)
 
         brand = d.pop("brand", UNSET)
 
@@ -133,6 +144,7 @@ class NewCode:
         new_code = cls(
             purpose=purpose,
             recipient=recipient,
+            binding=binding,
             brand=brand,
             channels=channels,
             data=data,

@@ -27,6 +27,9 @@ class Profile:
         locale (str | Unset): A language tag.
         name (str | Unset): The display name, for templates and an email's To header.
         phone (str | Unset): A phone number in E.164 format.
+        sequence (int | Unset): Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A
+            field that was set or
+            removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
         time_zone (str | Unset): An IANA time zone.
     """
 
@@ -37,6 +40,7 @@ class Profile:
     time_zone: str | Unset = UNSET
     avatar_url: str | Unset = UNSET
     name: str | Unset = UNSET
+    sequence: int | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         attributes: dict[str, Any] | Unset = UNSET
@@ -52,6 +56,8 @@ class Profile:
         name = self.name
 
         phone = self.phone
+
+        sequence = self.sequence
 
         time_zone = self.time_zone
 
@@ -70,6 +76,8 @@ class Profile:
             field_dict["name"] = name
         if phone is not UNSET:
             field_dict["phone"] = phone
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
         if time_zone is not UNSET:
             field_dict["time_zone"] = time_zone
 
@@ -97,6 +105,8 @@ class Profile:
 
         phone = d.pop("phone", UNSET)
 
+        sequence = d.pop("sequence", UNSET)
+
         time_zone = d.pop("time_zone", UNSET)
 
         profile = cls(
@@ -106,6 +116,7 @@ class Profile:
             locale=locale,
             name=name,
             phone=phone,
+            sequence=sequence,
             time_zone=time_zone,
         )
 

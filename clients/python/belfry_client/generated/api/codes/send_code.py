@@ -68,6 +68,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_408
 
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -126,9 +131,10 @@ def sync_detailed(
 ) -> Response[CodeSent | Problem]:
     """Send a login code
 
-     Sends the current code again if at least a third of its lifetime remains, otherwise a new code. A
-    request with a new
-    idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
+     Sends the current code with the same `binding` again if at least a third of its lifetime remains,
+    otherwise a new code.
+    A request with a new idempotency key sends a message; repeating a key sends nothing. The body may be
+    at most 64 KiB.
 
     Args:
         idempotency_key (str):
@@ -162,9 +168,10 @@ def sync(
 ) -> CodeSent | Problem | None:
     """Send a login code
 
-     Sends the current code again if at least a third of its lifetime remains, otherwise a new code. A
-    request with a new
-    idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
+     Sends the current code with the same `binding` again if at least a third of its lifetime remains,
+    otherwise a new code.
+    A request with a new idempotency key sends a message; repeating a key sends nothing. The body may be
+    at most 64 KiB.
 
     Args:
         idempotency_key (str):
@@ -193,9 +200,10 @@ async def asyncio_detailed(
 ) -> Response[CodeSent | Problem]:
     """Send a login code
 
-     Sends the current code again if at least a third of its lifetime remains, otherwise a new code. A
-    request with a new
-    idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
+     Sends the current code with the same `binding` again if at least a third of its lifetime remains,
+    otherwise a new code.
+    A request with a new idempotency key sends a message; repeating a key sends nothing. The body may be
+    at most 64 KiB.
 
     Args:
         idempotency_key (str):
@@ -227,9 +235,10 @@ async def asyncio(
 ) -> CodeSent | Problem | None:
     """Send a login code
 
-     Sends the current code again if at least a third of its lifetime remains, otherwise a new code. A
-    request with a new
-    idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
+     Sends the current code with the same `binding` again if at least a third of its lifetime remains,
+    otherwise a new code.
+    A request with a new idempotency key sends a message; repeating a key sends nothing. The body may be
+    at most 64 KiB.
 
     Args:
         idempotency_key (str):

@@ -146,7 +146,9 @@ def sync_detailed(
 ) -> Response[Problem | StoredRecipient]:
     """Create or update a recipient
 
-     Replaces the stored profile; the recipient's devices are unchanged. Idempotent.
+     Replaces the stored profile, except the fields that a higher `sequence` has set. The recipient's
+    devices are
+    unchanged. Idempotent.
 
     Args:
         id (str):
@@ -183,7 +185,9 @@ def sync(
 ) -> Problem | StoredRecipient | None:
     """Create or update a recipient
 
-     Replaces the stored profile; the recipient's devices are unchanged. Idempotent.
+     Replaces the stored profile, except the fields that a higher `sequence` has set. The recipient's
+    devices are
+    unchanged. Idempotent.
 
     Args:
         id (str):
@@ -215,7 +219,9 @@ async def asyncio_detailed(
 ) -> Response[Problem | StoredRecipient]:
     """Create or update a recipient
 
-     Replaces the stored profile; the recipient's devices are unchanged. Idempotent.
+     Replaces the stored profile, except the fields that a higher `sequence` has set. The recipient's
+    devices are
+    unchanged. Idempotent.
 
     Args:
         id (str):
@@ -250,7 +256,9 @@ async def asyncio(
 ) -> Problem | StoredRecipient | None:
     """Create or update a recipient
 
-     Replaces the stored profile; the recipient's devices are unchanged. Idempotent.
+     Replaces the stored profile, except the fields that a higher `sequence` has set. The recipient's
+    devices are
+    unchanged. Idempotent.
 
     Args:
         id (str):
