@@ -69,7 +69,8 @@ fn cache_key(inputs: &RenderInputs, slots: &[AddressSlot]) -> Option<String> {
     let RenderInputs { people, to: _, source, locale, time_zone, links, code, push_format, brand, tracking: _ } =
         inputs;
     let channels: Vec<&str> = slots.iter().map(|slot| slot.channel.name()).collect();
-    let is_recipient_specific = links.is_some() || code.is_some() || channels.contains(&ChannelKind::Email.name());
+    let names_recipient = slots.iter().any(|slot| matches!(slot.channel, ChannelKind::Email | ChannelKind::Webhook));
+    let is_recipient_specific = links.is_some() || code.is_some() || names_recipient;
     if is_recipient_specific || !matches!(source, ContentSource::Template { envelope: None, .. }) {
         return None;
     }

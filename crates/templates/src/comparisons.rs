@@ -6,8 +6,10 @@ use std::cmp::Ordering;
 use minijinja::value::{Kwargs, Value, ValueKind};
 use minijinja::{Environment, Error, State, filters, tests};
 
+use crate::conditions::meanings::TEXT_RULES;
 use crate::keyed_items::{ATTRIBUTE_OPTION, KeyedItems};
 use crate::language::variable_error;
+use crate::people::attributes::is_attribute;
 use crate::strict_filters::ensure_defined;
 use crate::value::ExactNumber;
 
@@ -52,7 +54,7 @@ pub fn register(env: &mut Environment<'static>, optional_prefixes: &'static [&'s
     register_with(env, optional_prefixes, TextRules { are_equal: |_, _| false, order: |_, _| None });
 }
 
-/// As [`register`], with further rules. Templates have none, because a stored message must always render the same.
+/// As [`register`], with further rules. Templates have them only for a person's attributes.
 pub fn register_with(env: &mut Environment<'static>, optional_prefixes: &'static [&'static str], rules: TextRules) {
     env.add_filter(COMPARE_FILTER, move |state: &State, chain: Value, names: &str| {
         let chain: Vec<Value> = chain.try_iter()?.collect();
@@ -87,7 +89,7 @@ pub fn register_with(env: &mut Environment<'static>, optional_prefixes: &'static
         for name in names {
             // `selectattr` passes over the items that lack the attribute.
             env.add_test(*name, move |state: &State, left: Value, right: Value| {
-                compare(state, [&left, &right].map(|value| Operand { value, name: "" }), operator, &[""], rules)
+                compare_unnamed(state, [&left, &right], operator, rules)
             });
         }
     }
@@ -101,6 +103,11 @@ fn with_numeric_keys(state: &State, list: &Value, options: &Kwargs) -> Result<Op
         .transpose()
 }
 
+/// Compares values whose names are unknown. A null is neither less nor greater than anything.
+pub fn compare_unnamed(state: &State, values: [&Value; 2], operator: &str, rules: TextRules) -> Result<bool, Error> {
+    compare(state, values.map(|value| Operand { value, name: "" }), operator, &[""], rules)
+}
+
 fn compare(
     state: &State,
     operands: [Operand<'_>; 2],
@@ -109,6 +116,7 @@ fn compare(
     rules: TextRules,
 ) -> Result<bool, Error> {
     let [left, right] = operands.map(|operand| operand.value);
+    let rules = if is_attribute(state, left) || is_attribute(state, right) { TEXT_RULES } else { rules };
     let is_unset = |Operand { value, name }: &Operand<'_>| {
         (value.is_none() || value.is_undefined()) && optional_prefixes.iter().any(|prefix| name.starts_with(prefix))
     };

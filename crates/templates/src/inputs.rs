@@ -130,6 +130,13 @@ impl RenderInputs {
             && serde_json::from_str::<InputsSummary>(json).is_ok_and(|inputs| inputs.people.is_some())
     }
 
+    /// Whether the serialized inputs have a template that is rendered under [`RenderRules::V5`].
+    #[must_use]
+    pub fn json_has_rules_v5(json: &str) -> bool {
+        let is_v5 = |inputs: Self| matches!(inputs.source, ContentSource::Template { rules: RenderRules::V5, .. });
+        json.contains(r#""rules":"v5""#) && Self::from_stored(json).is_ok_and(is_v5)
+    }
+
     /// Whether the serialized inputs contain a [`Self::code`].
     #[must_use]
     pub fn json_has_code(json: &str) -> bool {
@@ -272,6 +279,13 @@ impl ContentSource {
     #[must_use]
     pub const fn template(template: TemplateRef, data: Box<RawValue>) -> Self {
         Self::Template { template, data, envelope: None, cells: None, rules: RenderRules::CURRENT }
+    }
+
+    /// Changes the rules under which a template is rendered.
+    pub const fn set_template_rules(&mut self, new_rules: RenderRules) {
+        if let Self::Template { rules, .. } = self {
+            *rules = new_rules;
+        }
     }
 
     /// Returns the content given in the request itself: the whole message, or the envelope of a templated email.

@@ -2,7 +2,7 @@
 //! after any crash, which makes it safe to repeat.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use belfry_core::message::{Attachment, EmailMessage, RenderedContent, mail as mail_rules};
 use belfry_domain::ChannelKind;
@@ -22,6 +22,7 @@ use crate::message_builders::{
     EmailBody, MAX_BODY_BYTES, MAX_SUBJECT_BYTES, build_email, build_inbox_payload, build_push, build_sms,
     build_whatsapp, missing_part_error, render_inline,
 };
+use crate::people::attributes::AttributeTexts;
 use crate::people::stand_ins::{MissingActor, render_with_fallbacks};
 use crate::regional::{self, RegionalSettings};
 use crate::rules::{RenderRules, write_json_nulls};
@@ -70,8 +71,11 @@ pub fn render_content(
                     .in_file(&template_ref.name));
             }
             render_with_fallbacks(|missing_actor| {
-                let settings = RenderSettings { inputs, locale: &template_ref.locale, rules: *rules, current_file };
-                let builtins = builtin_values(inputs, template, &template_ref.locale, slot, missing_actor);
+                let locale = &template_ref.locale;
+                let mut texts = AttributeTexts::default();
+                let builtins = builtin_values(inputs, template, locale, slot, missing_actor, &mut texts);
+                let attributes = template.rewrites(*rules).attributes.then(|| Arc::new(texts));
+                let settings = RenderSettings { inputs, locale, rules: *rules, attributes, current_file };
                 let renderer =
                     TemplateRenderer::new(template, settings, builtins, data.get(), cells.as_deref(), number_check)?;
                 renderer.render_message(inputs, channel, data)
@@ -109,13 +113,15 @@ fn builtin_values(
     locale: &str,
     slot: &str,
     missing_actor: &MissingActor,
+    texts: &mut AttributeTexts,
 ) -> Value {
     let value_or_null = |text: Option<String>| text.map_or_else(|| Value::from(()), Value::from);
     let links = inputs.links.as_ref();
     // A locale may translate only some files, so the body's own language decides.
     let (text, html) = template.find_body(locale);
     let body_language = html.or(text).map_or(locale, |path| template.language_of(&path));
-    let people = people::values::variables(inputs, template.compiled().people_used, body_language, missing_actor);
+    let people =
+        people::values::variables(inputs, template.compiled().people_used, body_language, missing_actor, texts);
     let members = [
         ("locale", Value::from(locale)),
         ("direction", Value::from(if is_right_to_left(body_language) { "rtl" } else { "ltr" })),
@@ -212,6 +218,8 @@ struct RenderSettings<'a> {
     /// The template's locale that was chosen for the recipient.
     locale: &'a str,
     rules: RenderRules,
+    /// Present if the rules give attributes their meanings, and the template reads any.
+    attributes: Option<Arc<AttributeTexts>>,
     current_file: &'a CurrentFile,
 }
 
@@ -304,13 +312,15 @@ impl<'a> TemplateRenderer<'a> {
             ChannelKind::Inbox => {
                 RenderedContent::Inbox { payload: self.render_inbox_payload()?, actors: None, app: None }
             }
-            ChannelKind::Webhook => RenderedContent::Webhook {
-                body: format!(
-                    "{{\"template\":\"{}\",\"data\":{}}}",
-                    JsonEscaped(&self.template.files.name),
-                    data.get()
-                ),
-            },
+            ChannelKind::Webhook => {
+                let name = JsonEscaped(&self.template.files.name);
+                let recipient = inputs.to.recipient.as_deref().filter(|_| self.settings.rules >= RenderRules::V5);
+                let recipient =
+                    recipient.map(|id| format!(r#","recipient":"{}""#, JsonEscaped(id))).unwrap_or_default();
+                RenderedContent::Webhook {
+                    body: format!(r#"{{"template":"{name}","data":{}{recipient}}}"#, data.get()),
+                }
+            }
             ChannelKind::Chat => RenderedContent::Chat {
                 text: self.render_file(&self.require_file(TEXT)?, MAX_BODY_BYTES)?.trim().to_owned(),
                 blocks: self.render_slack_blocks()?,
@@ -446,7 +456,10 @@ impl<'a> TemplateRenderer<'a> {
             Some(cells) => &cells.environment,
             None => self.template.environment(rules)?,
         };
-        let environment = regional::with_region(environment, region);
+        let mut environment = regional::with_region(environment, region);
+        if let Some(attributes) = &self.settings.attributes {
+            attributes.bind(&mut environment);
+        }
         let render_with =
             |values: &Value| language::render(&environment, &self.template.files.name, path, values, max_bytes);
         let rendered = render_with(&self.values).map_err(|error| match &self.cells {

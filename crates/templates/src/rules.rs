@@ -24,10 +24,13 @@ pub enum RenderRules {
     /// `currency` rounds only when asked to, and generated text leaves out everything that is hidden. Needs store format
     /// 0.5.
     V4,
+    /// A person's attributes mean what they do in a workflow's condition, and a webhook's body names the recipient.
+    /// Needs store format 0.7.
+    V5,
 }
 
 impl RenderRules {
-    pub const CURRENT: Self = Self::V4;
+    pub const CURRENT: Self = Self::V5;
 
     #[must_use]
     pub fn is_default(&self) -> bool {

@@ -46,10 +46,11 @@ pub struct Template {
 /// The rewritten copies of a template, each built on first use. `None` if it is nested too deeply.
 #[derive(Default)]
 pub(crate) struct Rewritten {
-    checked: OnceLock<Option<Environment<'static>>>,
+    /// Without and with [`Rewrites::attributes`].
+    checked: [OnceLock<Option<Environment<'static>>>; 2],
     may_depend_on_number_type: OnceLock<bool>,
-    /// For data that comes from a table row: under [`RenderRules::V1`], and under later rules.
-    pub for_cells: [OnceLock<Option<CellTemplate>>; 2],
+    /// For data that comes from a table row: without checks, with them, and with [`Rewrites::attributes`] too.
+    pub for_cells: [OnceLock<Option<CellTemplate>>; 3],
 }
 
 pub(crate) fn too_deep_error() -> RenderError {
@@ -124,8 +125,14 @@ impl Template {
         if rules == RenderRules::V1 {
             return Ok(original);
         }
-        let rewrite = || rewrite_environment(original, Rewrites { checks: true, ..Rewrites::default() });
-        self.rewritten.checked.get_or_init(rewrite).as_ref().ok_or_else(too_deep_error)
+        let rewrites = self.rewrites(rules);
+        let rewritten = &self.rewritten.checked[usize::from(rewrites.attributes)];
+        rewritten.get_or_init(|| rewrite_environment(original, rewrites)).as_ref().ok_or_else(too_deep_error)
+    }
+
+    pub(crate) fn rewrites(&self, rules: RenderRules) -> Rewrites {
+        let attributes = rules >= RenderRules::V5 && self.compiled().people_used.attributes;
+        Rewrites { checks: rules != RenderRules::V1, attributes, ..Rewrites::default() }
     }
 
     /// Whether any file may render differently if an exact number is replaced by a float.

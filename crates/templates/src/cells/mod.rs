@@ -107,8 +107,7 @@ pub(crate) struct CellTemplate {
 
 impl CellTemplate {
     /// Rewrites the template. Returns `None` if a rewritten file exceeds the parser's nesting limit.
-    pub fn new(template: &Template, rules: RenderRules) -> Option<Self> {
-        let rewrites = Rewrites { cells: true, checks: rules != RenderRules::V1, is_condition: false };
+    pub fn new(template: &Template, rewrites: Rewrites) -> Option<Self> {
         let mut environment = rewrite::rewrite_environment(&template.compiled().environment, rewrites)?;
         operators::register(&mut environment);
         lists::register(&mut environment);
@@ -209,10 +208,12 @@ impl CellContext {
         cell_info: &Cells,
         members: &[(String, Json)],
     ) -> Result<Self, RenderError> {
-        let cell_template = template.rewritten.for_cells[usize::from(rules != RenderRules::V1)]
-            .get_or_init(|| CellTemplate::new(template, rules))
-            .as_ref()
-            .ok_or_else(too_deep_error)?;
+        let rewrites = Rewrites { cells: true, ..template.rewrites(rules) };
+        let cell_template = template.rewritten.for_cells
+            [usize::from(rewrites.checks) + usize::from(rewrites.attributes)]
+        .get_or_init(|| CellTemplate::new(template, rewrites))
+        .as_ref()
+        .ok_or_else(too_deep_error)?;
         let (row, items) = (cell_info.extract_cells(members, None), cell_info.extract_item_cells(members));
         let mut variables: Vec<_> = row.iter().map(|cell| (cell.column.clone(), cell.to_value())).collect();
         let unmatched_variables =

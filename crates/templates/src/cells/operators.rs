@@ -7,6 +7,7 @@ use minijinja::{Environment, Error, State, tests};
 use super::{BoundCells, Cell, CellValue};
 use crate::comparisons::COMPARISON_TESTS;
 use crate::json::Json;
+use crate::people::attributes::{self, is_attribute};
 use crate::strict_filters::ensure_defined;
 use crate::value::{ExactNumber, NumberMode, from_json};
 
@@ -123,6 +124,13 @@ fn compare_chain(state: &State, chain: Value) -> Result<bool, Error> {
 
 fn compare(state: &State, left: &Value, operator: &str, right: &Value) -> Result<bool, Error> {
     let cells = BoundCells::from_state(state)?;
+    if is_attribute(state, left) || is_attribute(state, right) {
+        // Two texts are equal only as text, but the order needs a cell's number, such as that of `1,200`.
+        let is_order = operator.starts_with(['<', '>']);
+        let [left, right] =
+            [left, right].map(|value| if is_order { typed_value(&cells, value) } else { value.clone() });
+        return attributes::compare(state, &left, operator, &right);
+    }
     let fuel_cost = |value: &Value| value.as_str().map(|text| text.len() / BYTES_PER_FUEL_UNIT).or_else(|| value.len());
     state.consume_fuel(fuel_cost(right).unwrap_or_default() as u64)?;
     let equals = |other: &Value| left == other || typed_value(&cells, left) == typed_value(&cells, other);

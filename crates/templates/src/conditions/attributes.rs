@@ -74,7 +74,8 @@ pub(super) fn with_flag_filters(condition: &str) -> String {
     if condition.contains("attributes")
         && let Ok(expression) = parse_expr(condition)
     {
-        collect_flag_ends(&expression, true, &mut offsets);
+        let flags = find_flags(&expression, true).into_iter().filter(|flag| is_attribute_text(flag));
+        offsets.extend(flags.map(|flag| flag.span().end_offset as usize));
     }
     offsets.sort_unstable();
     for offset in offsets.into_iter().rev().filter(|offset| condition.is_char_boundary(*offset)) {
@@ -83,33 +84,38 @@ pub(super) fn with_flag_filters(condition: &str) -> String {
     text
 }
 
-/// `is_flag` says whether only the truth of `expression` matters, and not its value.
-fn collect_flag_ends(expression: &Expr<'_>, is_flag: bool, offsets: &mut Vec<usize>) {
+/// Returns the operands of which only the truth matters, and not the value. `is_flag` says that of `expression`.
+pub fn find_flags<'e, 's>(expression: &'e Expr<'s>, is_flag: bool) -> Vec<&'e Expr<'s>> {
     match expression {
-        _ if is_flag && is_attribute_text(expression) => offsets.push(expression.span().end_offset as usize),
-        Expr::UnaryOp(node) if matches!(node.op, UnaryOpKind::Not) => collect_flag_ends(&node.expr, true, offsets),
+        Expr::UnaryOp(node) if matches!(node.op, UnaryOpKind::Not) => find_flags(&node.expr, true),
         Expr::BinOp(node) if matches!(node.op, BinOpKind::ScAnd | BinOpKind::ScOr) => {
-            collect_flag_ends(&node.left, is_flag || matches!(node.op, BinOpKind::ScAnd), offsets);
-            collect_flag_ends(&node.right, is_flag, offsets);
+            let left = find_flags(&node.left, is_flag || matches!(node.op, BinOpKind::ScAnd));
+            [left, find_flags(&node.right, is_flag)].concat()
         }
         Expr::IfExpr(node) => {
-            collect_flag_ends(&node.test_expr, true, offsets);
-            for branch in [&node.true_expr].into_iter().chain(&node.false_expr) {
-                collect_flag_ends(branch, is_flag, offsets);
-            }
+            let branches = [&node.true_expr].into_iter().chain(&node.false_expr);
+            let in_branches = branches.flat_map(|branch| find_flags(branch, is_flag));
+            find_flags(&node.test_expr, true).into_iter().chain(in_branches).collect()
         }
-        _ => children(expression).into_iter().for_each(|child| collect_flag_ends(child, false, offsets)),
+        _ => {
+            let is_conversion = matches!(expression, Expr::Filter(filter) if filter.name == FLAG_FILTER);
+            let in_children = children(expression).into_iter().flat_map(|child| find_flags(child, is_conversion));
+            in_children.chain(is_flag.then_some(expression)).collect()
+        }
+    }
+}
+
+/// Returns the input of a filter that changes at most case or spacing.
+pub fn respelled_input<'e, 's>(expression: &'e Expr<'s>) -> Option<&'e Expr<'s>> {
+    match expression {
+        Expr::Filter(filter) if matches!(filter.name, "lower" | "upper" | "trim" | "string") => filter.expr.as_ref(),
+        _ => None,
     }
 }
 
 /// Whether the expression is an attribute, with at most a change of case or spacing.
 fn is_attribute_text(expression: &Expr<'_>) -> bool {
-    match expression {
-        Expr::Filter(filter) if matches!(filter.name, "lower" | "upper" | "trim" | "string") => {
-            filter.expr.as_ref().is_some_and(is_attribute_text)
-        }
-        _ => attribute_name(expression).is_some(),
-    }
+    respelled_input(expression).map_or_else(|| attribute_name(expression).is_some(), is_attribute_text)
 }
 
 /// Returns `NAME` for `recipient.attributes.NAME`.

@@ -11,7 +11,7 @@ use minijinja::value::ValueKind;
 
 use crate::comparisons::{OrderError, TextRules, to_number};
 
-pub(super) const TEXT_RULES: TextRules = TextRules { are_equal, order };
+pub const TEXT_RULES: TextRules = TextRules { are_equal, order };
 
 /// Longer text is only text.
 const MAX_BYTES: usize = 64;
@@ -19,7 +19,7 @@ const AMBIGUOUS_DATE: OrderError =
     "is compared as a date, but its day and month could be swapped; write dates as 2027-03-04";
 
 /// Returns what a word such as `yes`, `f` or `0` says.
-pub(super) fn to_flag(value: &Value) -> Option<bool> {
+pub fn to_flag(value: &Value) -> Option<bool> {
     parse_flag(value.as_str()?.trim())
 }
 

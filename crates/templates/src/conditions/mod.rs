@@ -1,10 +1,10 @@
 //! Evaluates the conditions and keys of workflows, and the conditions of event routes and audiences. [`check_expressions`] validates
 //! them when a workflow is saved.
 
-mod attributes;
+pub(crate) mod attributes;
 mod audience;
 mod check;
-mod meanings;
+pub(crate) mod meanings;
 pub(crate) mod sandboxed;
 #[cfg(test)]
 mod tests;
@@ -191,7 +191,7 @@ fn evaluate_compiled(compiled: &Expression<'_, '_>, context: &Value) -> Result<b
 
 fn with_checks(condition: &str) -> String {
     let condition = &attributes::with_flag_filters(condition);
-    let rewrites = Rewrites { cells: false, checks: true, is_condition: true };
+    let rewrites = Rewrites { checks: true, is_condition: true, ..Rewrites::default() };
     let tag = rewrite(&format!("{{{{ {condition} }}}}"), &syntax(), rewrites);
     tag.as_deref().and_then(|tag| tag.strip_prefix("{{")?.strip_suffix("}}")).unwrap_or(condition.as_str()).to_owned()
 }

@@ -1,5 +1,6 @@
 //! The recipient and the actors of a notification, as they were when it was accepted.
 
+pub(crate) mod attributes;
 mod names;
 pub(crate) mod stand_ins;
 pub(crate) mod steps;
@@ -129,6 +130,12 @@ impl People {
         self.unlisted = if self.actors.is_empty() { 0 } else { count - self.actors.len() };
     }
 
+    #[must_use]
+    pub fn has_attributes(&self) -> bool {
+        let actors = self.actors.iter().flat_map(|actor| &actor.person);
+        actors.chain(&self.recipient).any(|person| !person.attributes.is_empty())
+    }
+
     /// Leaves only the ciphertext of sealed actors.
     pub fn conceal_actors(&mut self) {
         self.actors.iter_mut().filter(|actor| actor.key().is_some()).for_each(|actor| actor.person = None);
@@ -202,7 +209,9 @@ impl PeopleUsed {
         let recipient = reads("recipient");
         // Loops and macros hide a member from the list of variables, so search the text.
         let mentions = |member: &str| {
-            let forms = [format!(".{member}"), format!("\"{member}\""), format!("'{member}'"), "tojson".to_owned()];
+            // A filter's path may start with the member, as in `selectattr("attributes.vip")`.
+            let quoted = ['"', '\''].map(|quote| [format!("{quote}{member}{quote}"), format!("{quote}{member}.")]);
+            let forms = [quoted.as_flattened(), &[format!(".{member}"), "tojson".to_owned()]].concat();
             let mut texts = files.template_sources().map(|(_, text)| text.as_str()).chain(paths());
             texts.any(|text| forms.iter().any(|form| text.contains(form)))
         };

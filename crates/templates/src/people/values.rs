@@ -8,6 +8,7 @@ use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::person::Person;
 use minijinja::value::{Enumerator, Object, Value};
 
+use super::attributes::AttributeTexts;
 use super::stand_ins::{MissingActor, TEXT_VARIABLE};
 use super::{ANY_ATTRIBUTE, People, PeopleUsed, SAMPLE_ATTRIBUTE, is_stand_in, names};
 use crate::inputs::RenderInputs;
@@ -50,9 +51,9 @@ fn text(text: Option<&str>) -> Value {
     text.filter(|text| !text.is_empty()).map_or_else(|| Value::from(()), Value::from)
 }
 
-fn members(person: &Person) -> BTreeMap<String, Value> {
+fn members(person: &Person, texts: &mut AttributeTexts) -> BTreeMap<String, Value> {
     let mut attributes =
-        BTreeMap::from_iter(person.attributes.iter().map(|(name, value)| (name.clone(), Value::from(value.as_str()))));
+        BTreeMap::from_iter(person.attributes.iter().map(|(name, value)| (name.clone(), texts.add(value))));
     let fallback = attributes.remove(ANY_ATTRIBUTE);
     let members = [
         ("id", text(Some(&person.id))),
@@ -63,8 +64,8 @@ fn members(person: &Person) -> BTreeMap<String, Value> {
     members.map(|(name, value)| (name.to_owned(), value)).into()
 }
 
-fn to_value(person: &Person) -> Value {
-    Value::from_object(Lookup { members: members(person), ..Lookup::default() })
+fn to_value(person: &Person, texts: &mut AttributeTexts) -> Value {
+    Value::from_object(Lookup { members: members(person, texts), ..Lookup::default() })
 }
 
 fn missing_actor_value(id: &str, locale: &str, missing: &MissingActor) -> Value {
@@ -75,19 +76,21 @@ fn missing_actor_value(id: &str, locale: &str, missing: &MissingActor) -> Value 
         attributes: missing.text.map(|text| (ANY_ATTRIBUTE.to_owned(), text.to_owned())).into_iter().collect(),
     };
     Value::from_object(Lookup {
-        members: members(&person),
+        // A stand-in is no stored value.
+        members: members(&person, &mut AttributeTexts::default()),
         fallback: None,
         locale: None,
         was_read: Some(Arc::clone(&missing.was_read)),
     })
 }
 
-/// Returns the members of `belfry` that a template uses.
+/// Returns the members of `belfry` that a template uses, and adds their attributes to `texts`.
 pub fn variables(
     inputs: &RenderInputs,
     used: PeopleUsed,
     locale: &str,
     missing: &MissingActor,
+    texts: &mut AttributeTexts,
 ) -> Vec<(&'static str, Value)> {
     let no_people = People::default();
     let people = inputs.people.as_deref().unwrap_or(&no_people);
@@ -99,16 +102,18 @@ pub fn variables(
         let only_id = Person { id: inputs.to.recipient.clone().unwrap_or_default(), ..Person::default() };
         let person = people.recipient.as_ref().unwrap_or(&only_id);
         let own_locale = text(inputs.locale.as_deref().or_else(|| is_stand_in(person).then_some(locale)));
-        let recipient = Lookup { members: members(person), locale: Some(own_locale), ..Lookup::default() };
+        let recipient = Lookup { members: members(person, texts), locale: Some(own_locale), ..Lookup::default() };
         variables.push(("recipient", Value::from_object(recipient)));
     }
     if !used.actor {
         return variables;
     }
-    let actor_value = |actor: &FrozenActor| {
-        actor.person.as_ref().map_or_else(|| missing_actor_value(ERASED_ID, locale, missing), to_value)
+    let no_actor = to_value(&Person::default(), texts);
+    let mut actor_value = |actor: &FrozenActor| match &actor.person {
+        Some(person) => to_value(person, texts),
+        None => missing_actor_value(ERASED_ID, locale, missing),
     };
-    variables.push(("actor", people.latest_actor().map_or_else(|| to_value(&Person::default()), actor_value)));
+    variables.push(("actor", people.latest_actor().map_or(no_actor, &mut actor_value)));
     if used.actor_list {
         let values = Vec::from_iter(people.actors.iter().map(actor_value));
         let count = values.len() + people.unlisted;

@@ -15,8 +15,10 @@ use crate::cells::operators::{
     COMPARE_FILTER, CONDITION_FILTER, MAYBE_NUMBER_FILTER, NUMBER_FILTER, TERM_FILTER, TIME_FILTER, input_conversion,
 };
 use crate::comparisons;
+use crate::conditions::attributes::{find_flags, respelled_input};
 use crate::grammar::{argument_value, child_statements};
 use crate::nulls::{NOT_NULL_FILTER, NULLABLE_PREFIX, OR_EMPTY_FILTER, WITHOUT_NULLS_FILTER, nullable_filters};
+use crate::people::attributes::{self, EQUALITY_FILTER, FALLBACK_FILTER, FLAG_FILTER};
 use crate::rules;
 
 /// Reads a member of any value, or returns `none`. Unlike a filter, a method binds as tightly as the lookup it replaces.
@@ -35,6 +37,8 @@ pub struct Rewrites {
     pub cells: bool,
     /// Check comparisons and nulls, as [`RenderRules::V2`](crate::RenderRules::V2) requires.
     pub checks: bool,
+    /// Give a person's attributes their meanings, as [`RenderRules::V5`](crate::RenderRules::V5) requires.
+    pub attributes: bool,
     /// The source is a workflow's condition, in which every comparison is checked and nothing is printed.
     pub is_condition: bool,
 }
@@ -44,6 +48,9 @@ pub fn rewrite_environment(original: &Environment<'static>, rewrites: Rewrites) 
     let mut environment = original.clone();
     if rewrites.checks {
         rules::register(&mut environment);
+    }
+    if rewrites.attributes {
+        attributes::register(&mut environment);
     }
     for (path, file) in original.templates() {
         if let Some(source) = rewrite(file.source(), original.syntax(), rewrites) {
@@ -72,6 +79,7 @@ fn visit_source<'s>(source: &'s str, syntax: &SyntaxConfig, rewrites: Rewrites) 
         source,
         rewrites,
         is_in_test: rewrites.is_condition,
+        is_in_expression: false,
         is_number_neutral: true,
         tokens,
         edits: Vec::new(),
@@ -109,6 +117,7 @@ struct Rewriter<'s> {
     rewrites: Rewrites,
     /// Whether the current expression only decides a branch. Its nulls are never printed, so they are no error.
     is_in_test: bool,
+    is_in_expression: bool,
     /// Whether every expression so far is [neutral](number_types::is_neutral).
     is_number_neutral: bool,
     /// The start and end of every token.
@@ -188,11 +197,33 @@ impl Rewriter<'_> {
     }
 
     fn visit(&mut self, expression: &Expr<'_>) {
+        let was_in_expression = std::mem::replace(&mut self.is_in_expression, true);
+        if self.rewrites.attributes && !was_in_expression {
+            find_flags(expression, self.is_in_test).into_iter().for_each(|flag| self.insert_flag_filter(flag));
+        }
         let was_in_test = self.is_in_test;
         self.is_in_test |= checks::is_boolean(expression);
         self.is_number_neutral &= number_types::is_neutral(expression);
         self.visit_parts(expression);
         self.is_in_test = was_in_test;
+        self.is_in_expression = was_in_expression;
+    }
+
+    /// The filter goes before any that would copy an attribute's text, after which it could not be recognised.
+    fn insert_flag_filter(&mut self, flag: &Expr<'_>) {
+        if let Some(input) = respelled_input(flag) {
+            return self.insert_flag_filter(input);
+        }
+        if matches!(flag, Expr::Var(_) | Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Filter(_) | Expr::Call(_)) {
+            self.insert(flag.span().end_offset, format!("|{FLAG_FILTER}()"));
+        }
+    }
+
+    /// Makes an attribute that is `false` yield to the fallback after `or` or in `default(…, true)`.
+    fn insert_fallback_filter(&mut self, expression: &Expr<'_>) {
+        if self.rewrites.attributes {
+            self.insert_check(expression, &|_| format!("{FALLBACK_FILTER}()"));
+        }
     }
 
     fn visit_parts(&mut self, expression: &Expr<'_>) {
@@ -273,6 +304,9 @@ impl Rewriter<'_> {
         let conversion = input_conversion(node.name, node.args.len(), has_base);
         if let (Some(input), Some(conversion)) = (&node.expr, conversion) {
             self.insert_conversion(input, conversion);
+            if conversion == CONDITION_FILTER {
+                self.insert_fallback_filter(input);
+            }
         }
         self.visit_arguments(&node.args);
         let Some(input) = node.expr.as_ref().filter(|_| self.rewrites.checks) else { return };
@@ -284,6 +318,13 @@ impl Rewriter<'_> {
                 if filter.value.as_str().is_some_and(checks::prints_null) =>
             {
                 self.insert_null_removal(input)
+            }
+            ("selectattr" | "rejectattr", Some(CallArg::Pos(Expr::Const(path))))
+                if self.rewrites.attributes
+                    && node.args.len() == 1
+                    && path.value.as_str().is_some_and(|path| path.contains("attributes.")) =>
+            {
+                self.insert(path.span().end_offset, format!(r#", "{FLAG_FILTER}""#));
             }
             ("count" | "length", _) if self.is_in_test => self.insert_null_check(input),
             ("format" | "replace", _) => {
@@ -346,10 +387,15 @@ impl Rewriter<'_> {
                 }
                 if self.rewrites.cells || self.rewrites.is_condition || checks::may_mix_types(operator, [left, right]) {
                     self.rewrite_comparison(binary_expression.span(), &[left, right]);
+                } else if self.rewrites.attributes && matches!(operator, Eq | Ne | In) {
+                    self.rewrite_as_filter(binary_expression.span(), &[left, right], &format!("{EQUALITY_FILTER}()"));
                 }
             }
             ScAnd | ScOr => {
                 self.visit_and_convert(left, CONDITION_FILTER);
+                if matches!(operator, ScOr) {
+                    self.insert_fallback_filter(left);
+                }
                 self.visit(right);
             }
             Sub | Mul | Div | FloorDiv | Rem | Pow => {
@@ -379,21 +425,25 @@ impl Rewriter<'_> {
         terms.iter().for_each(|term| self.insert_conversion(term, &filter));
     }
 
-    /// Rewrites a comparison as a call of the compare filter. The parser's `span` begins at the token before the
-    /// comparison, so the comparison starts at the next token.
     fn rewrite_comparison(&mut self, span: Span, operands: &[&Expr<'_>]) {
-        let first_token_index = self.tokens.partition_point(|(start, _)| *start <= span.start_offset as usize);
-        let operators: Option<Vec<Edit>> =
-            operands[..operands.len() - 1].iter().map(|operand| self.operator_edit_after(operand)).collect();
-        let (Some(&(start, _)), Some(operators)) = (self.tokens.get(first_token_index), operators) else { return };
-        self.edits.push(Edit { start, end: start, text: "(".into() });
-        self.edits.extend(operators);
         let filter = if self.rewrites.cells {
             COMPARE_FILTER.to_owned()
         } else {
             let names: Vec<String> = operands.iter().map(|operand| checks::variable_name(operand)).collect();
             format!(r#"{}("{}")"#, comparisons::COMPARE_FILTER, names.join(","))
         };
+        self.rewrite_as_filter(span, operands, &filter);
+    }
+
+    /// Rewrites a comparison as a call of `filter`. The parser's `span` begins at the token before the comparison, so
+    /// the comparison starts at the next token.
+    fn rewrite_as_filter(&mut self, span: Span, operands: &[&Expr<'_>], filter: &str) {
+        let first_token_index = self.tokens.partition_point(|(start, _)| *start <= span.start_offset as usize);
+        let operators: Option<Vec<Edit>> =
+            operands[..operands.len() - 1].iter().map(|operand| self.operator_edit_after(operand)).collect();
+        let (Some(&(start, _)), Some(operators)) = (self.tokens.get(first_token_index), operators) else { return };
+        self.edits.push(Edit { start, end: start, text: "(".into() });
+        self.edits.extend(operators);
         self.insert(span.end_offset, format!(")|{filter} "));
     }
 

@@ -3,6 +3,7 @@
 use belfry_core::message::RenderedContent;
 use belfry_domain::ChannelKind;
 use belfry_templates::RenderErrorKind;
+use belfry_templates::RenderRules;
 use belfry_templates::inputs::InlineMessage;
 use belfry_templates::text::to_single_line;
 use proptest::prelude::*;
@@ -74,11 +75,20 @@ fn push_and_inbox_are_escaped_once_as_json() {
 }
 
 #[test]
-fn webhook_data_is_passed_through_unchanged() {
+fn a_webhook_has_the_data_unchanged_and_under_the_current_rules_the_recipient() {
     let catalog = greeting_template();
-    let inputs = template_inputs(&catalog, "t", None, &name_data(NAME));
-    let body = render(&catalog, &inputs, ChannelKind::Webhook).unwrap();
-    assert_eq!(body_text(&body), format!("{{\"template\":\"t\",\"data\":{}}}", name_data(NAME)));
+    let data = name_data(NAME);
+    for (rules, recipient, member) in [
+        (RenderRules::CURRENT, Some("user-7"), r#","recipient":"user-7""#),
+        (RenderRules::CURRENT, None, ""),
+        (RenderRules::V4, Some("user-7"), ""),
+    ] {
+        let mut inputs = template_inputs(&catalog, "t", None, &data);
+        inputs.source.set_template_rules(rules);
+        inputs.to.recipient = recipient.map(str::to_owned);
+        let body = render(&catalog, &inputs, ChannelKind::Webhook).unwrap();
+        assert_eq!(body_text(&body), format!(r#"{{"template":"t","data":{data}{member}}}"#));
+    }
 }
 
 #[test]

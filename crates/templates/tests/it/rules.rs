@@ -83,7 +83,7 @@ fn null_is_a_value_in_json_but_not_a_word_in_its_strings() {
 fn a_message_accepted_under_the_first_rules_renders_as_it_did() {
     let catalog = single_template(&[("text.txt", "{{ text > 100 }} {{ nothing|string }} {{ day|date('short') }}")]);
     let stored = serde_json::to_string(&template_inputs(&catalog, "t", Some("en-GB"), DATA)).unwrap();
-    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v4""#, "")).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v5""#, "")).unwrap();
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "true None 4/3/27");
 }
 
@@ -213,7 +213,7 @@ fn an_invalid_currency_argument_fails_the_render() {
 fn an_amount_that_was_accepted_under_earlier_rules_is_still_rounded() {
     let catalog = single_template(&[("text.txt", "{{ 1234.5|currency('JPY') }}")]);
     let stored = serde_json::to_string(&template_inputs(&catalog, "t", None, DATA)).unwrap();
-    let inputs = RenderInputs::from_stored(&stored.replace(r#""rules":"v4""#, r#""rules":"v3""#)).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#""rules":"v5""#, r#""rules":"v3""#)).unwrap();
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "¥1,235");
 }
 
