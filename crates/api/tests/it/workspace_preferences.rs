@@ -93,6 +93,21 @@ async fn frequency_and_quiet_hours_are_inherited_kept_and_removed() {
 }
 
 #[tokio::test]
+async fn a_first_opt_in_records_the_consent_once_whatever_the_default() {
+    for is_on_by_default in [false, true] {
+        let tracker = Tracker::new().await;
+        let offers = json!({"class": "marketing", "defaults": {"all": is_on_by_default}});
+        tracker.ok("PUT /v1/categories/offers", offers).await;
+        let first = tracker.ok(RESUBSCRIBE, consent("offers")).await.json();
+        assert_eq!(effective(&first, "offers")["receives"]["email"], true);
+        let [record] = &first["consents"].as_array().unwrap()[..] else { panic!("{first}") };
+        assert_eq!([&record["category"], &record["channel"]], ["offers", "email"]);
+        tracker.app.clock.advance(std::time::Duration::from_secs(3_600));
+        assert_eq!(tracker.ok(RESUBSCRIBE, consent("offers")).await.json()["consents"], first["consents"]);
+    }
+}
+
+#[tokio::test]
 async fn resubscribing_lifts_one_category_and_records_the_consent() {
     let tracker = Tracker::new().await;
     tracker.suppress(json!({"kind": "unsubscribe"})).await;

@@ -32,10 +32,25 @@ impl Snapshot<'_> {
     ) -> impl Iterator<Item = &'a SuppressionEntry> {
         self.blocking(kind, channel).filter(|entry| entry.kind == SuppressionKind::Unsubscribe)
     }
+
+    fn has_consent(&self, category: &str, channel: ChannelKind) -> bool {
+        self.preferences.consents.iter().any(|consent| {
+            consent.channel == channel && consent.category == category && consent.brand == self.scope.workspace
+        })
+    }
+}
+
+fn add_consent(preferences: &mut Preferences, consent: &ConsentRecord) {
+    let is_repeat = |last: &ConsentRecord| {
+        consent.at.since(last.at) < REPEAT_WINDOW && *consent == ConsentRecord { at: consent.at, ..last.clone() }
+    };
+    preferences.consents.pop_if(|last| is_repeat(last));
+    preferences.record_consent(consent.clone());
 }
 
 impl PreferenceService {
-    /// Turns one category on, and takes it out of the person's unsubscribes. Everything else stays as it is.
+    /// Turns one category on, records the consent, and takes it out of the person's unsubscribes. Everything else stays as
+    /// it is. A repeat that finds nothing to change keeps the time of the first consent.
     pub async fn resubscribe(
         &self,
         snapshot: &Snapshot<'_>,
@@ -44,15 +59,22 @@ impl PreferenceService {
         actor: &str,
     ) -> Result<ChangeOutcome> {
         let scope = snapshot.scope;
-        if scope.recipient.is_some() && !snapshot.precedence(kind).decide(channel).is_on {
-            let turn_on = |stored: &mut Preferences| snapshot.set_switch(stored, kind.category, &[channel], true);
-            if self.change(scope, actor, turn_on).await? == ChangeOutcome::NotStored {
-                return Ok(ChangeOutcome::NotStored);
-            }
-        }
+        let is_off = scope.recipient.is_some() && !snapshot.precedence(kind).decide(channel).is_on;
         let entries: Vec<SuppressionEntry> = snapshot.unsubscribes(kind, channel).cloned().collect();
-        if !entries.is_empty() {
-            self.record_consent(scope, actor, channel, scope.workspace.as_deref(), kind.category).await?;
+        if is_off || !entries.is_empty() || !snapshot.has_consent(kind.category, channel) {
+            let consent = self.new_consent(actor, channel, scope.workspace.as_deref(), kind.category).await?;
+            let opt_in = |stored: &mut Preferences| {
+                if is_off {
+                    snapshot.set_switch(stored, kind.category, &[channel], true);
+                }
+                consent.iter().for_each(|consent| add_consent(stored, consent));
+            };
+            if is_off || consent.is_some() {
+                let outcome = self.change(scope, actor, opt_in).await?;
+                if is_off && outcome == ChangeOutcome::NotStored {
+                    return Ok(outcome);
+                }
+            }
         }
         let store = &self.suppressions;
         let covers_others = snapshot.has_categories(kind.category);
@@ -94,36 +116,28 @@ impl PreferenceService {
     /// Removes one unsubscribe as a whole, at the request of the person on their page.
     pub(super) async fn lift(&self, scope: &PreferenceScope, entry: &SuppressionEntry) -> Result<()> {
         let category = entry.category.as_deref().unwrap_or(ALL_CATEGORIES);
-        self.record_consent(scope, SET_ON_PREFERENCES_PAGE, entry.channel, entry.brand.as_deref(), category).await?;
+        let actor = SET_ON_PREFERENCES_PAGE;
+        if let Some(consent) = self.new_consent(actor, entry.channel, entry.brand.as_deref(), category).await? {
+            self.change(scope, actor, |stored| add_consent(stored, &consent)).await?;
+        }
         self.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
     }
 
-    async fn record_consent(
+    /// Returns `None` while the store's format cannot hold it.
+    async fn new_consent(
         &self,
-        scope: &PreferenceScope,
         actor: &str,
         channel: ChannelKind,
         brand: Option<&str>,
         category: &str,
-    ) -> Result<()> {
-        if self.try_raise_format("consent records").await? {
-            let consent = ConsentRecord {
-                at: self.platform.clock.now(),
-                by: actor.to_owned(),
-                category: category.to_owned(),
-                channel,
-                brand: brand.map(str::to_owned),
-            };
-            let is_repeat = |last: &ConsentRecord| {
-                consent.at.since(last.at) < REPEAT_WINDOW && consent == ConsentRecord { at: consent.at, ..last.clone() }
-            };
-            let record = |preferences: &mut Preferences| {
-                preferences.consents.pop_if(|last| is_repeat(last));
-                preferences.record_consent(consent.clone());
-            };
-            self.change(scope, actor, record).await?;
-        }
-        Ok(())
+    ) -> Result<Option<ConsentRecord>> {
+        Ok(self.try_raise_format("consent records").await?.then(|| ConsentRecord {
+            at: self.platform.clock.now(),
+            by: actor.to_owned(),
+            category: category.to_owned(),
+            channel,
+            brand: brand.map(str::to_owned),
+        }))
     }
 
     pub(super) async fn suppress(
