@@ -1,4 +1,4 @@
-//! Changes and lists stored recipients.
+//! Changes, blocks and lists stored recipients.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -22,6 +22,31 @@ impl Client {
     pub async fn patch_recipients(&self, recipients: &[Value]) -> Result<Value, Error> {
         let body = json!({ "recipients": recipients });
         self.call(&Request::new(Method::POST, &["recipients"]).repeatable().json(&body)).await?.json()
+    }
+
+    /// Stops every message to a recipient, including codes and waiting messages, and returns the block.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn block_recipient(&self, id: &str, reason: &str) -> Result<Value, Error> {
+        let body = json!({ "reason": reason });
+        self.call(&Request::new(Method::PUT, &["recipients", id, "block"]).repeatable().json(&body)).await?.json()
+    }
+
+    /// Allows messages to a blocked recipient again.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn unblock_recipient(&self, id: &str) -> Result<(), Error> {
+        self.call(&Request::new(Method::DELETE, &["recipients", id, "block"]).repeatable()).await.map(drop)
+    }
+
+    /// Returns whether a recipient is `blocked`, and if so `since` when, `by` whom and for which `reason`.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn recipient_block(&self, id: &str) -> Result<Value, Error> {
+        self.call(&Request::new(Method::GET, &["recipients", id, "block"])).await?.json()
     }
 
     /// Lists the stored recipients, with masked addresses.

@@ -122,6 +122,7 @@ fn suppress_if_blocked(
     let context = AdmissionContext {
         subject,
         rules,
+        is_blocked: consent.is_blocked,
         suppressions: &consent.suppressions,
         preferences: &consent.preferences,
         holders: &consent.holders,

@@ -3,6 +3,7 @@
 mod activity;
 mod assets;
 mod audiences;
+mod block;
 mod drill;
 mod due;
 mod first_steps;

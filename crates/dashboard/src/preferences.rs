@@ -9,11 +9,11 @@ use belfry_api::repeats::Attempt;
 use belfry_api::request::auth::{Authorized, CanSend};
 use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::state::{Api, SharedApi};
-use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::fields::Problems;
 use belfry_request::json::Node;
 use belfry_request::object::{RequestObject as _, request};
 
-use crate::recipients::is_unknown_address;
+use crate::recipients::reject_unknown_address;
 
 request! {
     struct Target {
@@ -30,14 +30,9 @@ fn parse_access(auth: Authorized<CanSend>, body: &Node<'_>) -> Result<Preference
     .map_err(Problem::invalid)
 }
 
-async fn reject_unknown_address(api: &Api, access: &PreferenceAccess) -> Result<(), Problem> {
+async fn require_recipient_id(api: &Api, access: &PreferenceAccess) -> Result<(), Problem> {
     let scope = access.scope();
-    if is_unknown_address(api, &scope.owner, scope.recipient.as_deref().unwrap_or_default()).await? {
-        let detail = "is an address and not a recipient's id, so no message would follow these preferences; use \
-                      \"Stop email to this address\", or a suppression";
-        return Err(Problem::invalid(vec![FieldProblem::new("/recipient", detail)]));
-    }
-    Ok(())
+    reject_unknown_address(api, &scope.owner, scope.recipient.as_deref().unwrap_or_default()).await
 }
 
 pub(crate) async fn update(
@@ -47,7 +42,7 @@ pub(crate) async fn update(
 ) -> Result<Json<PreferencesView>, Problem> {
     let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let access = parse_access(auth, &body.json()?)?;
-    reject_unknown_address(&api, &access).await?;
+    require_recipient_id(&api, &access).await?;
     access.update(&api, &body.json()?, Target::field_names()).await?;
     access.view(&api).await.map(Json)
 }
@@ -59,7 +54,7 @@ pub(crate) async fn resubscribe(
 ) -> Result<Json<PreferencesView>, Problem> {
     let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let access = parse_access(auth, &body.json()?)?;
-    reject_unknown_address(&api, &access).await?;
+    require_recipient_id(&api, &access).await?;
     access.resubscribe(&api, &Attempt::default(), &body.json()?, Target::field_names()).await?;
     access.view(&api).await.map(Json)
 }

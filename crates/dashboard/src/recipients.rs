@@ -24,7 +24,7 @@ use belfry_core::ports::search::{NamedRecipient, SearchQuery};
 use belfry_core::ports::suppressions::{Addressee, supports_suppression};
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_domain::ChannelKind;
-use belfry_request::fields::Problems;
+use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::Node;
 use belfry_request::object::request;
 use belfry_request::schema::Kind;
@@ -55,7 +55,7 @@ fn read_search_text(node: &Node<'_>, problems: &mut Problems) -> Option<String> 
     if node.text().is_some_and(|text| text.trim().is_empty()) { None } else { rules::text(255).read(node, problems) }
 }
 
-async fn parse_recipient_id(api: &Api, request: Request) -> Result<String, Problem> {
+pub(crate) async fn parse_recipient_id(api: &Api, request: Request) -> Result<String, Problem> {
     api.parse_fields(request, |RecipientLookup { recipient, .. }, _| recipient).await
 }
 
@@ -73,7 +73,7 @@ fn address_terms(text: &str) -> Vec<String> {
 
 /// Whether `id` is an email address or phone number that is neither stored as a recipient's id, nor used as one in a
 /// notification. Nothing would read its preferences.
-pub(crate) async fn is_unknown_address(api: &Api, owner: &Owner, id: &str) -> Result<bool, Problem> {
+async fn is_unknown_address(api: &Api, owner: &Owner, id: &str) -> Result<bool, Problem> {
     let is_address = address::parse_email(id).is_ok() || address::parse_phone(id).is_ok();
     if !is_address || api.call_store("recipient", api.directory.recipients.get_recipient(owner, id)).await?.is_some() {
         return Ok(false);
@@ -81,6 +81,15 @@ pub(crate) async fn is_unknown_address(api: &Api, owner: &Owner, id: &str) -> Re
     let recipient = Some(named_recipient(api, owner, id.to_owned()));
     let query = SearchQuery { recipient, limit: 1, ..SearchQuery::for_owner(owner.clone()) };
     Ok(api.call_store("search", api.deps.deliveries.search(query)).await?.records.is_empty())
+}
+
+pub(crate) async fn reject_unknown_address(api: &Api, owner: &Owner, id: &str) -> Result<(), Problem> {
+    if is_unknown_address(api, owner, id).await? {
+        let detail = "is an address and not a recipient's id, so this would affect no message; use \
+                      \"Stop email to this address\", or a suppression";
+        return Err(Problem::invalid(vec![FieldProblem::new("/recipient", detail)]));
+    }
+    Ok(())
 }
 
 pub(crate) async fn list(
@@ -130,7 +139,7 @@ fn to_row(api: &Api, owner: &Owner, id: &str, profile: Option<Profile>, reveals_
     })
 }
 
-/// Returns a recipient's profile, devices, destinations, preferences, topics and suppressions, with masked addresses.
+/// Returns a recipient's profile, block, devices, destinations, preferences, topics and suppressions, with masked addresses.
 pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>, request: Request) -> JsonResult {
     let (id, brand) =
         api.parse_fields(request, |RecipientLookup { recipient, brand }, _| Some((recipient?, brand))).await?;
@@ -149,6 +158,7 @@ pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>,
     let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
     Ok(Json(json!({
         "stored": stored,
+        "block": belfry_api::recipients::block::describe(&api, &person).await?,
         "destinations": Vec::from_iter(destinations.into_iter().map(DestinationView::masked)),
         "preferences": preferences,
         "preferences_apply": preferences_apply,

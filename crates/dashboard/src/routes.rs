@@ -7,8 +7,8 @@ use belfry_admin::users::DashboardPermission::{Administer, Broadcast, Edit, Open
 use belfry_api::routes::Route;
 
 use crate::{
-    activity, assets, audiences, drill, due, first_steps, installation, messages, names, otp, outbox, overview, pauses,
-    preferences, providers, recipients, reconcile, rules, sso, stop_email, users,
+    activity, assets, audiences, block, drill, due, first_steps, installation, messages, names, otp, outbox, overview,
+    pauses, preferences, providers, recipients, reconcile, rules, sso, stop_email, users,
 };
 
 pub static ROUTES: LazyLock<Vec<Route>> =
@@ -76,6 +76,8 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/recipient/runs", recipients::list_runs).allow(Support),
         Route::post("/admin/api/recipient/preferences", preferences::update).allow_audited(Support),
         Route::post("/admin/api/recipient/resubscribe", preferences::resubscribe).allow_audited(Support),
+        Route::post("/admin/api/recipient/block", block::block).allow_audited(Support),
+        Route::post("/admin/api/recipient/unblock", block::unblock).allow_audited(Support),
         Route::post("/admin/api/stop-email/preview", stop_email::preview).allow(Support),
         Route::post("/admin/api/stop-email", stop_email::stop).allow_audited(Support),
         Route::post("/admin/api/addresses", recipients::reveal_addresses).allow_audited(Operate),

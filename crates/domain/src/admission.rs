@@ -1,7 +1,7 @@
 //! Admission checks, run at accept and again before every provider call on the data read after the claim.
 //!
 //! The order is fixed, so the reported reason is the same whenever several apply: expiry, cancellation, a newer
-//! version, suppression, preferences, pauses, quiet hours; then the provider's rate limit; then caps. Cap reservations
+//! version, a block, suppression, preferences, pauses, quiet hours; then the provider's rate limit; then caps. Cap reservations
 //! are the last step before the call (for at-most-once classes, before the delivery is marked attempted).
 
 use std::time::Duration;
@@ -74,6 +74,7 @@ pub struct AdmissionRules {
 /// What a stored recipient has turned off, for a message that is sent to their address alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HolderConsent {
+    pub is_blocked: bool,
     pub preferences: Preferences,
     /// The unsubscribes that follow the recipient from their other addresses.
     pub unsubscribes: Vec<Suppression>,
@@ -84,7 +85,8 @@ impl HolderConsent {
     #[must_use]
     pub fn has_opted_out(&self, rules: Precedence<'_>, subject: &CallSubject<'_>, now: UnixMs) -> bool {
         let decision = Precedence { preferences: &self.preferences, ..rules }.decide(subject.channel);
-        (!decision.is_on && matches!(decision.level, Level::Workspace | Level::General))
+        self.is_blocked
+            || (!decision.is_on && matches!(decision.level, Level::Workspace | Level::General))
             || suppression::find_blocking(&self.unsubscribes, subject, now).is_some()
     }
 }
@@ -95,6 +97,8 @@ impl HolderConsent {
 pub struct AdmissionContext<'a> {
     pub subject: CallSubject<'a>,
     pub rules: &'a AdmissionRules,
+    /// Whether everything to the recipient is blocked.
+    pub is_blocked: bool,
     /// Suppressions of both the address and the recipient.
     pub suppressions: &'a [Suppression],
     pub preferences: &'a Preferences,
@@ -113,6 +117,9 @@ impl AdmissionContext<'_> {
     /// accept.
     #[must_use]
     pub fn block_reason(&self, now: UnixMs) -> Option<Reason> {
+        if self.is_blocked || !self.holders.is_empty() && self.holders.iter().all(|holder| holder.is_blocked) {
+            return Some(Reason::new(ReasonCode::RecipientBlocked));
+        }
         if let Some(suppression_entry) = suppression::find_blocking(self.suppressions, &self.subject, now) {
             return Some(Reason::with_detail(
                 suppression_entry.kind.reason_code(),

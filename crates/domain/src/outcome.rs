@@ -96,7 +96,7 @@ named_enum!(
         BlockedByHand = "blocked_by_hand",
         /// The recipient reported an earlier message as spam.
         Complained = "complained",
-        /// The recipient unsubscribed.
+        /// The address was unsubscribed.
         Unsubscribed = "unsubscribed",
         /// The recipient turned the category off on the channel.
         TurnedOff = "turned_off",
@@ -128,6 +128,8 @@ named_enum!(
         RecipientRemoved = "recipient_removed",
         /// The address left the recipient's profile while the message waited. Needs store format 0.5.
         AddressRemoved = "address_removed",
+        /// Everything to the recipient's id is blocked. Needs store format 0.7.
+        RecipientBlocked = "recipient_blocked",
     }
 );
 

@@ -62,6 +62,15 @@ pub struct Resubscription {
     pub brand: Option<String>,
 }
 
+/// Why an unsubscribe stops the messages of a recipient, if it is not their own at this address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inheritance {
+    /// It came from a link that was not the recipient's.
+    SharedAddress,
+    /// It belongs to another address that the recipient has had.
+    OtherAddress,
+}
+
 /// One suppression entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suppression {
@@ -85,6 +94,8 @@ pub struct Suppression {
     /// When the entry expires; if absent, it lasts until lifted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<UnixMs>,
+    #[serde(skip)]
+    pub inheritance: Option<Inheritance>,
 }
 
 impl Suppression {
@@ -119,7 +130,14 @@ impl Suppression {
         let brand_text = self.brand.as_ref().map(|brand| format!("workspace {brand}, ")).unwrap_or_default();
         let category_text = self.category.as_ref().map(|category| format!("{noun} {category}, ")).unwrap_or_default();
         let until_text = self.until.map(|until| format!(" until {}", format_time(until))).unwrap_or_default();
-        format!("{brand_text}{category_text}since {}{until_text}", format_time(self.since))
+        let inheritance_text = match self.inheritance {
+            Some(Inheritance::SharedAddress) => {
+                "not by this recipient, but through a link for someone else at the address or for the address alone; "
+            }
+            Some(Inheritance::OtherAddress) => "carried over from another address of this recipient; ",
+            None => "",
+        };
+        format!("{inheritance_text}{brand_text}{category_text}since {}{until_text}", format_time(self.since))
     }
 }
 

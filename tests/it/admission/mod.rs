@@ -1,5 +1,6 @@
 //! Admission (which messages may be sent, and when), tested through the API of a complete server.
 
+mod blocks;
 mod digests;
 mod pauses;
 mod preferences;

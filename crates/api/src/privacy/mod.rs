@@ -195,6 +195,10 @@ pub struct ExportPage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Object, required = false)]
     pub preferences: Option<serde_json::Value>,
+    /// Present on the first page if the recipient is blocked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub block: Option<crate::recipients::block::BlockView>,
     /// On the first page, if there are any. Their URLs are credentials, and stay masked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -329,6 +333,7 @@ pub(crate) async fn export(
             phone: stored.profile.phone.clone().map(|phone| phone.0),
             ..RecipientView::new(&api, &auth.caller.owner(), name, &stored)
         }),
+        block: records_page.block.map(Into::into),
         preferences: records_page.preferences.map(|stored| crate::preferences::view::to_export(&stored.preferences)),
         destinations: records_page.destinations.into_iter().map(DestinationView::for_export).collect(),
         inbox: inbox.messages.into_iter().map(Into::into).collect(),

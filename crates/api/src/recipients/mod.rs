@@ -1,6 +1,7 @@
 //! Endpoints for stored recipients and their devices. Responses always mask addresses and tokens, regardless of the
 //! caller.
 
+pub mod block;
 pub mod dead_tokens;
 pub mod destinations;
 pub(crate) mod list;

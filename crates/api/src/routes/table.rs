@@ -101,6 +101,9 @@ operations! {
     recipients::list::list => Tenant, query(PAGE_PARAMETERS);
     recipients::read => Recipient;
     recipients::remove => Recipient, recorded(key::<CanSend>);
+    recipients::block::put => Recipient, recorded_then_read(key::<CanSend>, recipients::block::read);
+    recipients::block::read => Recipient;
+    recipients::block::remove => Recipient, recorded(key::<CanSend>);
     recipients::token::create_token => Recipient, repeat(NoEffect);
     recipients::register => Recipient, recorded_then_read(key_or_token::<OwnDevices>, recipients::read_registration);
     recipients::get_device => Recipient;

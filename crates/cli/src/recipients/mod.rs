@@ -1,5 +1,6 @@
-//! The `recipients` command: lists, shows and imports stored recipients.
+//! The `recipients` command: lists, shows, blocks and imports stored recipients.
 
+mod block;
 mod conventions;
 mod destinations;
 mod import;
@@ -33,6 +34,18 @@ pub enum RecipientsCommand {
         #[command(flatten)]
         server: ServerArgs,
     },
+    /// Stop every message to a recipient, including codes and waiting messages
+    Block {
+        /// Why the recipient is blocked, for support staff
+        #[arg(long)]
+        reason: String,
+        #[command(flatten)]
+        target: block::BlockArgs,
+    },
+    /// Allow messages to a blocked recipient again
+    Unblock(block::BlockArgs),
+    /// Show whether a recipient is blocked, and why
+    Blocked(block::BlockArgs),
     /// Manage where a recipient gets chat messages and webhooks
     #[command(subcommand)]
     Destinations(destinations::DestinationsCommand),
@@ -66,6 +79,9 @@ pub async fn run(context: &CommandContext, command: &RecipientsCommand) -> anyho
             print_json(&response.error_for_status()?.body)?;
             Ok(Exit::Ok)
         }
+        RecipientsCommand::Block { reason, target } => target.block(context, &connect(&target.server)?, reason).await,
+        RecipientsCommand::Unblock(target) => target.unblock(context, &connect(&target.server)?).await,
+        RecipientsCommand::Blocked(target) => target.show(context, &connect(&target.server)?).await,
         RecipientsCommand::Destinations(command) => destinations::run(context, &config, command).await,
         RecipientsCommand::Import { file, attribute, app, server } => {
             let target =

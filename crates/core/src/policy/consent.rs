@@ -1,9 +1,9 @@
-//! Recipient consent: the suppressions of an address and the preferences of a recipient. Both are read in batches,
+//! Recipient consent: the suppressions of an address, and the preferences and block of a recipient. They are read in batches,
 //! when a notification is accepted and again after every claim.
 
 use belfry_domain::admission::HolderConsent;
 use belfry_domain::preferences::Preferences;
-use belfry_domain::suppression::{Suppression, SuppressionKind};
+use belfry_domain::suppression::{Inheritance, Suppression, SuppressionKind};
 use belfry_domain::{ChannelKind, Delivery, Key, Notification};
 
 use super::defaults::{DefaultsSource, LoadedDefaults};
@@ -13,7 +13,7 @@ use crate::brand::DEFAULT_BRAND;
 use crate::crypto::secret::Secret;
 use crate::ports::StoreError;
 use crate::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
-use crate::ports::preferences::{PreferenceStore, RecipientRef};
+use crate::ports::preferences::{PreferenceStore, RecipientRef, SET_ON_PREFERENCES_PAGE};
 use crate::ports::suppressions::{
     Addressee, SuppressionEntry, SuppressionStore, address_key, shared_stop_owner, supports_suppression,
 };
@@ -28,6 +28,8 @@ pub struct ConsentQuery {
     /// The address, if it is a phone number.
     phone: Option<Addressee>,
     recipient: Option<RecipientRef>,
+    /// Recipients cannot opt out of a required class, so only their block is read.
+    is_required: bool,
     is_email: bool,
     /// Set if the message can have a workspace's or a category's defaults.
     defaults: Option<DefaultsQuery>,
@@ -55,6 +57,7 @@ struct DefaultsQuery {
 /// The suppressions and preferences that apply to one delivery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Consent {
+    pub is_blocked: bool,
     pub suppressions: Vec<Suppression>,
     pub preferences: Preferences,
     pub holders: Vec<HolderConsent>,
@@ -78,8 +81,8 @@ impl ConsentQuery {
             address: supports_suppression(channel).then(key),
             aliases: shared.iter().map(Addressee::key).collect(),
             phone: channel.uses_phone().then(addressee),
-            // Recipients cannot opt out of a required class.
-            recipient: delivery.recipient_id(notification).filter(|_| !is_required).map(recipient_ref),
+            recipient: delivery.recipient_id(notification).map(recipient_ref),
+            is_required,
             is_email: channel == ChannelKind::Email,
             defaults: (!is_required && (has_category || brand.is_some())).then(|| DefaultsQuery {
                 owner: owner(),
@@ -123,6 +126,15 @@ impl ConsentQuery {
         };
         let keys = hashes.iter().map(|hash| address_key(&owner.tenant, &owner.environment, ChannelKind::Email, hash));
         keys.filter(|key| self.address != Some(*key)).collect()
+    }
+
+    /// `unsubscribed_hashes` are the email addresses at which the recipient has used a link of their own.
+    fn to_rule(&self, entry: &SuppressionEntry, unsubscribed_hashes: &[String]) -> Suppression {
+        let is_from_other_link = self.recipient.is_some()
+            && self.is_email
+            && entry.origin == SET_ON_PREFERENCES_PAGE
+            && !unsubscribed_hashes.contains(&entry.address_hash);
+        Suppression { inheritance: is_from_other_link.then_some(Inheritance::SharedAddress), ..entry.to_rule() }
     }
 
     fn address_keys(&self) -> impl Iterator<Item = Key> {
@@ -174,9 +186,13 @@ async fn add_holders(
     }
     for (batch, indexes) in holder_queries.chunks_mut(MAX_BATCH_ITEMS).zip(result_indexes.chunks(MAX_BATCH_ITEMS)) {
         for (holder, index) in load_own_consent(sources, batch).await.into_iter().zip(indexes) {
-            merge_result(&mut results[*index], holder, |consent, Consent { preferences, suppressions, .. }| {
-                consent.holders.push(HolderConsent { preferences, unsubscribes: suppressions });
-            });
+            merge_result(
+                &mut results[*index],
+                holder,
+                |consent, Consent { is_blocked, preferences, suppressions, .. }| {
+                    consent.holders.push(HolderConsent { is_blocked, preferences, unsubscribes: suppressions });
+                },
+            );
         }
     }
 }
@@ -189,7 +205,7 @@ async fn load_own_consent(
     let ConsentSources { suppressions: suppression_store, preferences: preference_store, secret, .. } = sources;
     let mut results = vec![Ok(Consent::default()); queries.len()];
     let mut addresses = Vec::with_capacity(queries.len());
-    let (mut recipient_query_indexes, mut recipients) = (Vec::new(), Vec::new());
+    let mut recipients = Vec::new();
     let mut defaults_queries: Vec<(DefaultsQuery, Vec<usize>)> = Vec::new();
     for (index, query) in queries.iter_mut().enumerate() {
         if let Some(query) = query.defaults.take() {
@@ -200,8 +216,8 @@ async fn load_own_consent(
         }
         addresses.extend(query.address_keys());
         if let Some(recipient) = &query.recipient {
-            recipient_query_indexes.push(index);
-            recipients.extend([recipient.clone(), RetainedOptOuts::location(secret, recipient)]);
+            recipients.push(RetainedOptOuts::location(secret, recipient));
+            recipients.extend((!query.is_required).then(|| recipient.clone()));
         }
     }
     let address_results = async {
@@ -211,23 +227,31 @@ async fn load_own_consent(
         async { if recipients.is_empty() { Vec::new() } else { preference_store.get_preferences(recipients).await } };
     let (address_results, preference_results) = futures::future::join(address_results, preference_results).await;
     let mut address_results = address_results.into_iter();
-    for (query, result) in queries.iter().zip(&mut results) {
-        for lookup in address_results.by_ref().take(query.address_keys().count()) {
-            merge_result(result, lookup, |consent, entries| {
-                consent.suppressions.extend(entries.iter().map(SuppressionEntry::to_rule))
+    let mut preference_results = preference_results.into_iter();
+    let mut next_record = || preference_results.next().unwrap_or(Ok(None));
+    let mut other_addresses = Vec::new();
+    for (index, (query, result)) in queries.iter().zip(&mut results).enumerate() {
+        let mut unsubscribed_hashes = Vec::new();
+        if query.recipient.is_some() {
+            merge_result(result, next_record().map(RetainedOptOuts::from_record), |consent, retained| {
+                consent.is_blocked = retained.block.is_some();
+                if !query.is_required {
+                    consent.preferences = retained.preferences;
+                    unsubscribed_hashes = retained.address_hashes;
+                }
             });
         }
-    }
-    let mut preference_results = preference_results.into_iter();
-    let record_pairs = std::iter::from_fn(move || preference_results.next().zip(preference_results.next()));
-    let mut other_addresses = Vec::new();
-    for (index, (own, retained)) in recipient_query_indexes.into_iter().zip(record_pairs) {
-        let records = own.and_then(|own| Ok((own, RetainedOptOuts::from_record(retained?))));
-        merge_result(&mut results[index], records, |consent, (own, retained)| {
-            consent.preferences = own.map_or(retained.preferences, |record| record.preferences);
-            let keys = queries[index].other_address_keys(&retained.address_hashes);
-            other_addresses.extend(keys.into_iter().map(|key| (index, key)));
-        });
+        if query.recipient.is_some() && !query.is_required {
+            merge_result(result, next_record(), |consent, own| {
+                own.into_iter().for_each(|record| consent.preferences = record.preferences);
+            });
+        }
+        for lookup in address_results.by_ref().take(query.address_keys().count()) {
+            merge_result(result, lookup, |consent, entries| {
+                consent.suppressions.extend(entries.iter().map(|entry| query.to_rule(entry, &unsubscribed_hashes)))
+            });
+        }
+        other_addresses.extend(query.other_address_keys(&unsubscribed_hashes).into_iter().map(|key| (index, key)));
     }
     if !other_addresses.is_empty() {
         Box::pin(add_unsubscribes(suppression_store, &other_addresses, &mut results)).await;
@@ -248,7 +272,8 @@ async fn add_unsubscribes(
     for ((index, _), lookup) in addresses.iter().zip(lookups) {
         merge_result(&mut results[*index], lookup, |consent, entries| {
             let unsubscribes = entries.iter().filter(|entry| entry.kind == SuppressionKind::Unsubscribe);
-            consent.suppressions.extend(unsubscribes.map(SuppressionEntry::to_rule));
+            let inheritance = Some(Inheritance::OtherAddress);
+            consent.suppressions.extend(unsubscribes.map(|entry| Suppression { inheritance, ..entry.to_rule() }));
         });
     }
 }

@@ -1,11 +1,11 @@
-//! The opt-outs that outlast a recipient's address and their erasure. They are stored as a second preference record,
-//! under a keyed hash of the recipient's id.
+//! The opt-outs and the block that outlast a recipient's address and their erasure. They are stored as a second
+//! preference record, under a keyed hash of the recipient's id.
 
 use belfry_domain::preferences::Preferences;
 use belfry_domain::{UnixMs, hex};
 
 use crate::crypto::secret::Secret;
-use crate::ports::preferences::{PreferenceRecord, RecipientRef};
+use crate::ports::preferences::{Block, PreferenceRecord, RecipientRef};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetainedOptOuts {
@@ -13,6 +13,7 @@ pub struct RetainedOptOuts {
     pub address_hashes: Vec<String>,
     /// What an erasure kept. It applies while the recipient has no preferences.
     pub preferences: Preferences,
+    pub block: Option<Block>,
 }
 
 impl RetainedOptOuts {
@@ -26,8 +27,8 @@ impl RetainedOptOuts {
 
     #[must_use]
     pub fn from_record(record: Option<PreferenceRecord>) -> Self {
-        let Some(PreferenceRecord { preferences, set_by, .. }) = record else { return Self::default() };
-        Self { address_hashes: set_by.split_whitespace().map(str::to_owned).collect(), preferences }
+        let Some(PreferenceRecord { preferences, set_by, block, .. }) = record else { return Self::default() };
+        Self { address_hashes: set_by.split_whitespace().map(str::to_owned).collect(), preferences, block }
     }
 
     /// Returns `None` if there is nothing to store. The hashes go in `set_by`, because a new field would keep version
@@ -35,6 +36,7 @@ impl RetainedOptOuts {
     #[must_use]
     pub fn into_record(self, changed_at: UnixMs) -> Option<PreferenceRecord> {
         let set_by = self.address_hashes.join(" ");
-        (self != Self::default()).then_some(PreferenceRecord { preferences: self.preferences, changed_at, set_by })
+        let has_content = self != Self::default();
+        has_content.then_some(PreferenceRecord { preferences: self.preferences, changed_at, set_by, block: self.block })
     }
 }

@@ -34,6 +34,20 @@ pub struct PreferenceRecord {
     /// Who set them: the public id of an API key, [`SET_ON_PREFERENCES_PAGE`] or [`SET_WITH_RECIPIENT_TOKEN`].
     #[serde(rename = "by")]
     pub set_by: String,
+    /// Only in the record of [`RetainedOptOuts`](crate::policy::retained::RetainedOptOuts). Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block: Option<Block>,
+}
+
+/// Stops every message to a recipient's id.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Block {
+    pub since: UnixMs,
+    /// The public id of an API key, or a dashboard user.
+    pub by: String,
+    /// Removed by an erasure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 /// The `set_by` value when recipients set their own preferences on the preferences page.

@@ -164,6 +164,7 @@ impl SuppressionEntry {
             sender: self.sender.clone(),
             since: self.since,
             until: self.until,
+            inheritance: None,
         }
     }
 

@@ -51,6 +51,8 @@ impl PreferenceService {
         let record = self.current(&RecipientRef { owner: link.owner(), recipient: id.clone() }).await?;
         let unsubscribes = self.load_suppressions(&scope, &[]).await?;
         let consent = HolderConsent {
+            // Whoever has the link can neither see nor lift a block.
+            is_blocked: false,
             preferences: record.map(|record| record.preferences).unwrap_or_default(),
             unsubscribes: unsubscribes.iter().map(SuppressionEntry::to_rule).collect(),
         };

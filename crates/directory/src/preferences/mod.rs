@@ -1,5 +1,6 @@
 //! Recipient preferences: validation, storage, and the effective setting for every category.
 
+mod block;
 pub mod effective;
 mod holders;
 pub mod pages;
@@ -177,7 +178,12 @@ impl PreferenceService {
             }
             let record = updated.map(|preferences| match &previous {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
-                _ => PreferenceRecord { preferences, changed_at: self.platform.clock.now(), set_by: actor.to_owned() },
+                _ => PreferenceRecord {
+                    preferences,
+                    changed_at: self.platform.clock.now(),
+                    set_by: actor.to_owned(),
+                    block: None,
+                },
             });
             if record.is_some() {
                 self.reset_index.add(&scope.owner, &recipient.recipient).await?;

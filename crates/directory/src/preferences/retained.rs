@@ -33,9 +33,11 @@ impl PreferenceService {
             return Ok(Some(record));
         }
         let retained = self.read(&RetainedOptOuts::location(&self.platform.secret, recipient)).await?;
-        Ok(retained
-            .filter(|record| record.preferences != Preferences::default())
-            .map(|record| PreferenceRecord { set_by: SET_BY_ERASURE.to_owned(), ..record }))
+        Ok(retained.filter(|record| record.preferences != Preferences::default()).map(|record| PreferenceRecord {
+            set_by: SET_BY_ERASURE.to_owned(),
+            block: None,
+            ..record
+        }))
     }
 
     /// Makes the unsubscribes of an email address apply to the recipient at every other address.
@@ -110,7 +112,10 @@ impl PreferenceService {
     ) -> Result<()> {
         let location = RetainedOptOuts::location(&self.platform.secret, recipient);
         for _ in 0..MAX_WRITE_ATTEMPTS {
+            let read = self.platform.loss_gate.begin_read();
             let previous = self.read(&location).await?;
+            // A write that kept an outdated record would win over the replay of a lost block.
+            read.verify()?;
             let mut retained = RetainedOptOuts::from_record(previous.clone());
             change(&mut retained);
             let record = retained.into_record(self.platform.clock.now());

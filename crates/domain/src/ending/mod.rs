@@ -146,7 +146,9 @@ fn bad_address(channel: ChannelKind) -> MissCause {
 fn reason_ending(reason: ReasonCode, delivery: &Delivery) -> Ending {
     use ReasonCode as Code;
     Ending::Missed(match reason {
-        Code::TurnedOff | Code::NotAskedFor | Code::RecipientRemoved => return Ending::NotWanted,
+        Code::TurnedOff | Code::NotAskedFor | Code::RecipientRemoved | Code::RecipientBlocked => {
+            return Ending::NotWanted;
+        }
         // Belfry applies these only to optional classes, whereas a provider's own list stops every class.
         Code::Complained | Code::Unsubscribed if delivery.state == State::Suppressed => return Ending::NotWanted,
         Code::Complained | Code::Unsubscribed | Code::BouncedBefore | Code::SenderStopped | Code::BlockedByHand => {

@@ -67,7 +67,7 @@ impl Reason {
             ReasonCode::SenderStopped => "the recipient opted out of this sender",
             ReasonCode::BlockedByHand => "the address was suppressed manually",
             ReasonCode::Complained => "the recipient reported an earlier message as spam",
-            ReasonCode::Unsubscribed => "the recipient unsubscribed from this type of message",
+            ReasonCode::Unsubscribed => "the address was unsubscribed from this type of message",
             ReasonCode::TurnedOff => "the recipient turned off this type of message on this channel",
             ReasonCode::NotAskedFor => {
                 "this type of message is opt-in on this channel, and the recipient has not opted in"
@@ -78,6 +78,7 @@ impl Reason {
             ReasonCode::EndpointRemoved => "its endpoint is no longer registered",
             ReasonCode::DestinationRemoved => "the recipient's destination was deleted or replaced",
             ReasonCode::RecipientRemoved => "the recipient was deleted while the message waited",
+            ReasonCode::RecipientBlocked => "all messages to this recipient are blocked",
             ReasonCode::AddressRemoved => {
                 "the address was removed from the recipient's profile while the message waited"
             }

@@ -25,6 +25,7 @@ struct AdmissionCase {
     delivery: Delivery,
     notification: Notification,
     rules: AdmissionRules,
+    is_blocked: bool,
     suppressions: Vec<Suppression>,
     preferences: Preferences,
     pauses: Vec<Pause>,
@@ -50,6 +51,7 @@ impl AdmissionCase {
                 quiet_hours: Some(QuietHours::new(QUIET_HOURS.0, QUIET_HOURS.1, "UTC").unwrap()),
                 ..AdmissionRules::default()
             },
+            is_blocked: true,
             suppressions: vec![suppression(SuppressionKind::Unsubscribe), suppression(SuppressionKind::HardBounce)],
             preferences: Preferences {
                 general: Settings { every: all_off, ..Settings::default() },
@@ -65,6 +67,7 @@ impl AdmissionCase {
     fn admitted() -> Self {
         let mut case = Self {
             rules: AdmissionRules::default(),
+            is_blocked: false,
             suppressions: Vec::new(),
             preferences: Preferences::default(),
             pauses: Vec::new(),
@@ -81,6 +84,7 @@ impl AdmissionCase {
 
     fn decide(&self) -> AdmissionVerdict {
         let context = AdmissionContext {
+            is_blocked: self.is_blocked,
             subject: CallSubject::from_delivery(&self.delivery, &self.notification, &self.class),
             rules: &self.rules,
             suppressions: &self.suppressions,
@@ -105,6 +109,7 @@ fn suppression(kind: SuppressionKind) -> Suppression {
         sender: None,
         since: UnixMs(0),
         until: None,
+        inheritance: None,
     }
 }
 
@@ -145,6 +150,8 @@ fn checks_apply_in_order_of_precedence() {
     case.delivery.stop_request = None;
     assert_eq!(case.decide(), AdmissionVerdict::Stop(StopRequest::Supersede { by_version: 3 }));
     case.newest_version = 2;
+    assert_eq!(case.decide(), suppress_verdict(ReasonCode::RecipientBlocked));
+    case.is_blocked = false;
     assert_eq!(case.decide(), suppression_entry_verdict(ReasonCode::BouncedBefore));
     case.suppressions.pop();
     assert_eq!(case.decide(), suppression_entry_verdict(ReasonCode::Unsubscribed));
@@ -170,6 +177,7 @@ fn a_class_without_quiet_hours_is_sent_at_night() {
     let mut case = AdmissionCase::all_blocking();
     case.delivery.expires_at = NOW.plus(seconds(600));
     (case.delivery.stop_request, case.newest_version) = (None, 2);
+    case.is_blocked = false;
     (case.suppressions, case.preferences, case.pauses) = (vec![], Preferences::default(), vec![]);
     assert!(matches!(case.decide(), AdmissionVerdict::Defer { reason: DeferReason::QuietHours, .. }));
     case.rules = AdmissionRules::default();

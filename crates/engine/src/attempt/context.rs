@@ -112,6 +112,7 @@ impl<'a> Attempt<'a> {
         let context = AdmissionContext {
             subject,
             rules,
+            is_blocked: consent.is_blocked,
             suppressions: &consent.suppressions,
             preferences: &consent.preferences,
             holders: &consent.holders,

@@ -173,6 +173,7 @@ impl DeadLetterService {
         let admission = AdmissionContext {
             subject,
             rules: policy.admission_rules(&notification.class),
+            is_blocked: consent.is_blocked,
             suppressions: &consent.suppressions,
             preferences: &consent.preferences,
             holders: &consent.holders,

@@ -177,6 +177,7 @@ impl ErasureStep<'_> {
             // These writes have their own entries in the change log, which yield to newer preferences.
             if self.erased_at.is_none() {
                 preferences.erase(&recipient).await?;
+                preferences.erase_block_reason(&recipient).await?;
                 self.privacy.directory.recipients.erase_removals(&self.owner, recipient_id).await?;
             }
             self.redact_suppressions(preferences.retained(&recipient).await?.address_hashes).await?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use belfry_core::destination::DestinationMap;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
+use belfry_core::ports::preferences::{Block, PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::Recipient;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::suppressions::SuppressionEntry;
@@ -37,6 +37,7 @@ pub struct SubjectExport {
     pub recipient: Option<Recipient>,
     pub destinations: DestinationMap,
     pub preferences: Option<PreferenceRecord>,
+    pub block: Option<Block>,
     /// Suppressions of the addresses found on this page. An entry may appear on several pages.
     pub suppressions: Vec<SuppressionEntry>,
     pub notifications: Vec<ExportedRecord>,
@@ -80,7 +81,9 @@ impl PrivacyService {
                 let recipient_ref = RecipientRef { owner: owner.clone(), recipient: recipient_id.clone() };
                 page.destinations = self.directory.destinations.list_stored(owner, recipient_id).await?;
                 page.preferences = self.directory.preferences.current(&recipient_ref).await?;
-                suppression_hashes.extend(self.directory.preferences.retained(&recipient_ref).await?.address_hashes);
+                let retained = self.directory.preferences.retained(&recipient_ref).await?;
+                suppression_hashes.extend(retained.address_hashes);
+                page.block = retained.block;
             }
             page.recipient = stored_recipient;
         }

@@ -29,6 +29,7 @@ fn preference_record(all_enabled: bool, offset_ms: i64) -> PreferenceRecord {
         preferences: Preferences { general: Settings { every, ..Settings::default() }, ..Preferences::default() },
         changed_at: UnixMs(START.0 + offset_ms),
         set_by: "key_1".into(),
+        block: None,
     }
 }
 

@@ -273,7 +273,12 @@ async fn a_preference_key_of_the_wrong_type_fails_only_its_own_recipient() {
     let recipients = ["ann", "broken", "bob"].map(|name| RecipientRef { owner: acme(), recipient: name.into() });
     let key = fixture.names.preferences(&recipients[1].preferences_key());
     let _: usize = fixture.server.query_bytes(&[&b"RPUSH"[..], &key, b"item"]);
-    let record = PreferenceRecord { preferences: Preferences::default(), changed_at: START, set_by: "key_1".into() };
+    let record = PreferenceRecord {
+        preferences: Preferences::default(),
+        changed_at: START,
+        set_by: "key_1".into(),
+        block: None,
+    };
     assert!(fixture.harness.store.swap_preferences(&recipients[0], None, Some(&record)).await.unwrap());
     let results = fixture.harness.store.get_preferences(recipients.into()).await;
     assert_eq!(results[0], Ok(Some(record)));
