@@ -6,6 +6,7 @@ use std::time::Duration;
 use belfry_core::crypto::links::ClassPage;
 use belfry_core::message::locale::is_locale;
 use belfry_core::text::duration::ConfigDuration;
+use belfry_domain::address_change::{NEVER_FOLLOWING_CLASSES, OnAddressChange};
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::class::RetryPolicy;
 use belfry_domain::digest::{DigestRules, MERGE_GRACE_PERIOD};
@@ -53,6 +54,9 @@ pub struct ClassConfig {
     /// Whether a message with an unknown outcome fails over to another provider, although it may have arrived.
     #[serde(default)]
     pub failover_after_unknown: bool,
+    /// Whether a waiting message moves to the recipient's new address when their profile changes.
+    #[serde(default)]
+    pub on_address_change: OnAddressChange,
     /// Used instead of `channels`: tries one channel after another, and stops as soon as one is enough.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation: Option<EscalationConfig>,
@@ -243,6 +247,7 @@ pub(super) fn validate(config: &Config) -> Vec<(String, String)> {
             class.validate_digest(),
             class.validate_escalation(),
             class.validate_failover(),
+            class.validate_address_change(name),
         ];
         let problems =
             class.validate_quiet_hours().into_iter().chain(other_problems.into_iter().flatten()).chain(problems);
@@ -262,6 +267,7 @@ impl ClassConfig {
             pause_exempt: self.pause_exempt,
             escalation: self.escalation.as_ref().and_then(|escalation| escalation.parse(self.expiry).ok()),
             failover_after_unknown: self.failover_after_unknown,
+            on_address_change: self.on_address_change,
             digest: self.digest_window.map(|window| DigestRules {
                 window: window.0,
                 max_items: self.digest_max_items.unwrap_or(MAX_DIGEST_ITEMS),
@@ -281,6 +287,12 @@ impl ClassConfig {
         let problem = "must be false: an at_most_once class never resends after an unknown outcome";
         (self.failover_after_unknown && self.guarantee == DeliveryGuarantee::AtMostOnce)
             .then(|| ("failover_after_unknown".to_owned(), problem.to_owned()))
+    }
+
+    fn validate_address_change(&self, name: &str) -> Option<(String, String)> {
+        let problem = "must be \"keep\": a code or a security alert must not reach whoever has changed the address";
+        (self.on_address_change == OnAddressChange::Follow && NEVER_FOLLOWING_CLASSES.contains(&name))
+            .then(|| ("on_address_change".to_owned(), problem.to_owned()))
     }
 
     /// Validates the digest settings, `digest_window` and `digest_max_items`.

@@ -40,7 +40,7 @@ impl IntakeService {
             let Some(class) = policy.classes.get(&notification.class) else { continue };
             for (delivery_index, delivery) in new_notification.deliveries.iter().enumerate() {
                 let mut query = ConsentQuery::new(delivery, notification, class.required)
-                    .with_phone_hashes(|| phone::hashes_in_inputs(&self.platform.secret, inputs));
+                    .with_phone_hashes(|| phone::delivery_hashes(&self.platform.secret, delivery, inputs));
                 if policy.offers_unsubscribe(&class.name) {
                     query.include_holders(self.directory.recipients.address_sent_alone(delivery, notification, inputs));
                 }

@@ -7,6 +7,7 @@ use belfry_core::destination::DestinationMap;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification, Owner};
 use belfry_core::ports::digests::JoinSlotRequest;
+use belfry_domain::address_change::AddressRule;
 use belfry_domain::device::DEVICE_SLOT_PREFIX;
 use belfry_domain::digest::{self, DigestRules, DigestSlot};
 use belfry_domain::outcome::DuplicateProtection;
@@ -202,7 +203,8 @@ impl IntakeService {
                 deliveries.filter(|(_, delivery)| delivery.state.is_waiting() && delivery.digest_membership.is_none())
             {
                 delivery_positions.push((batch_index, delivery_index, class));
-                items.push(DigestItem { notification, delivery, rules });
+                let follows_profile = policy.address_rule(delivery, notification) == AddressRule::Follow;
+                items.push(DigestItem { notification, delivery, rules, follows_profile });
             }
         }
         let mut join_requests = self.join_requests(&items).await?;
@@ -273,6 +275,7 @@ struct DigestItem<'a> {
     notification: &'a Notification,
     delivery: &'a Delivery,
     rules: DigestRules,
+    follows_profile: bool,
 }
 
 impl DigestItem<'_> {
@@ -285,6 +288,10 @@ impl DigestItem<'_> {
     /// not do: the id's next holder would get the earlier items.
     fn stable_group_key(&self, destinations: &BTreeMap<Key, DestinationMap>) -> Key {
         let Self { notification, delivery, .. } = self;
+        if self.follows_profile {
+            // An item whose request had the address must not follow with it.
+            return group_key_for(notification, delivery, &format!("profile/{}", delivery.address_hash));
+        }
         let stored = self.destinations_key().and_then(|key| destinations.get(&key));
         let Some((id, stored)) = delivery.destination_id().zip(stored) else {
             return digest_group_key(notification, delivery);

@@ -93,6 +93,15 @@ impl LinkSealer {
         (!tokens.is_empty()).then(|| RecipientLinks { base: policy.links.base_url.clone(), unsubscribe, tokens })
     }
 
+    /// Returns a token like `token` whose links unsubscribe another address, or `None` if no key opens it.
+    #[must_use]
+    pub fn readdress(&self, token: &str, linked: LinkedAddress, address: &str) -> Option<String> {
+        let link = self.open(token)?;
+        let link =
+            LinkPayload { address: Some(linked), email: link.email.as_ref().map(|_| address.to_owned()), ..link };
+        Some(self.current_key(&(self.policy)()).seal(&link))
+    }
+
     /// Returns the first configured key, or the default key if none is configured.
     fn current_key<'a>(&'a self, policy: &'a Policy) -> &'a SealingKey {
         policy.links.keys.first().map_or(&self.default_key, |key| key)

@@ -180,7 +180,7 @@ pub(super) fn plan_deliveries(
         let provider = policy.select_provider(slot.channel, &caller.environment, destination, route_subject, id);
         let capable = submission.capable_routes.iter().find(|(channel, _)| *channel == slot.channel);
         let provider = capable.and_then(|(_, routes)| capable_substitute(routes, provider, id)).unwrap_or(provider);
-        Delivery::new(NewDelivery {
+        let mut delivery = Delivery::new(NewDelivery {
             notification: id,
             channel: slot.channel,
             slot: slot.name.clone(),
@@ -202,8 +202,11 @@ pub(super) fn plan_deliveries(
             address_mask: address::mask(slot.channel, &slot.address),
             address_hash: slot.hash(context.secret),
             device: DeviceApp::from_parts(device.app, device.environment),
-        })
-        .with_stage(submission.escalation_stage(slot.channel))
+        });
+        if submission.profile_channels.contains(&slot.channel) && !delivery.is_cc_or_bcc() {
+            delivery.profile_read_at = Some(now);
+        }
+        delivery.with_stage(submission.escalation_stage(slot.channel))
     });
     deliveries.collect()
 }

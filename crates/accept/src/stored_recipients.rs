@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use belfry_core::message::Address;
+use belfry_core::message::{Address, Mailbox};
 use belfry_core::person::Person;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::recipients::{Profile, Recipient};
+use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::device::{DeviceStatus, SkippedDevice};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::caller::Caller;
@@ -132,16 +133,12 @@ impl StoredRecipients {
         };
         let Recipient { profile, devices } = stored_recipient;
         let to = &mut parsed.to;
-        // An earlier release may have stored a masked address.
-        let stored_email = profile.email.as_ref().filter(|mailbox| !address::is_masked(&mailbox.email.0));
         let requested_name = to.email.as_mut().and_then(|mailbox| mailbox.name.take());
-        to.email = to.email.take().or_else(|| stored_email.cloned());
+        to.email = to.email.take().or_else(|| profile_email(profile).cloned());
         if let Some(mailbox) = &mut to.email {
             mailbox.name = requested_name.or_else(|| person.name.clone()).or_else(|| mailbox.name.take());
         }
-        // A profile from an earlier release holds the number as it was written.
-        let stored_phone = profile.phone.as_ref().map(|number| Address(phone::normalize(&number.0).into_owned()));
-        to.phone = to.phone.take().or(stored_phone);
+        to.phone = to.phone.take().or_else(|| profile_phone(profile));
         parsed.locale = parsed.locale.take().or_else(|| profile.locale.clone());
         parsed.time_zone = parsed.time_zone.take().or_else(|| profile.time_zone.clone());
         if !to.devices.is_empty() {
@@ -158,6 +155,27 @@ impl StoredRecipients {
             })
             .collect()
     }
+}
+
+/// An earlier release may have stored a masked address, which counts as none.
+#[must_use]
+pub fn profile_email(profile: &Profile) -> Option<&Mailbox> {
+    profile.email.as_ref().filter(|mailbox| !address::is_masked(&mailbox.email.0))
+}
+
+/// A profile from an earlier release holds the number as it was written.
+#[must_use]
+pub fn profile_phone(profile: &Profile) -> Option<Address> {
+    profile.phone.as_ref().map(|number| Address(phone::normalize(&number.0).into_owned()))
+}
+
+/// Returns the channels for which the request names a recipient but no address. Version 0.6 cannot read a delivery that
+/// records this, so there are none before format 0.7.
+pub(super) fn channels_left_to_profile(to: &Destinations, format: &FormatGate) -> Vec<ChannelKind> {
+    if to.recipient.is_none() || !format.is_known_to_allow(StoreFormat::V0_7) {
+        return Vec::new();
+    }
+    ChannelKind::matching(|channel| channel.has_profile_address() && !to.has_address(channel)).collect()
 }
 
 fn to_input_device(stored: &belfry_core::ports::recipients::Device) -> Device {

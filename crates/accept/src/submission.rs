@@ -153,6 +153,8 @@ pub struct Submission<'a> {
     pub category: Option<String>,
     pub inputs: RenderInputs,
     pub slots: Vec<AddressSlot>,
+    /// The channels whose address came from the recipient's profile.
+    pub profile_channels: Vec<ChannelKind>,
     /// The order in which channels are tried, if not all at once.
     pub escalation: Option<Escalation>,
     /// Stored devices that were skipped because nothing may be sent to them.

@@ -114,7 +114,8 @@ impl Admin {
         let inputs = stored_inputs.and_then(|json| serde_json::from_str::<RenderInputs>(&json).ok());
         // If a notification has several messages, the email has the most useful subject.
         let delivery = record.deliveries.iter().min_by_key(|delivery| delivery.channel != ChannelKind::Email);
-        let (Some(inputs), Some(delivery)) = (inputs, delivery) else { return hidden(HiddenReason::Purged) };
+        let (Some(mut inputs), Some(delivery)) = (inputs, delivery) else { return hidden(HiddenReason::Purged) };
+        record.deliveries.iter().for_each(|delivery| inputs.apply_new_address(delivery));
         if inputs.code.is_some() {
             return hidden(HiddenReason::LoginCode);
         }

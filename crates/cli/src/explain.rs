@@ -185,7 +185,7 @@ fn describe_entry(entry: &TimelineEntryView, provider: &str, created_at: Timesta
         "looked_up" => "provider lookup: the message was not found".into(),
         "escalated" => "escalated: the earlier channels were not sufficient".into(),
         "failed_over" => format!("failed over{}", prefixed_text(" ")),
-        "readdressed" => "sent to a newer token or URL from here on".into(),
+        "readdressed" => "sent to a newer address, token or URL from here on".into(),
         "stop_asked" => format!("cancellation requested by {}{}", actor(), prefixed_text(": ")),
         "receipt" => format!("receipt from {provider}: {}{}", field_text(&entry.receipt), prefixed_text(", ")),
         "redriven" => format!("requeued by {}", actor()),
@@ -300,7 +300,7 @@ Received 2026-11-29T12:00:00.000Z for user-42. Expires 2026-11-30T12:00:00.000Z.
 
 apns to phone (…78ad, com.example.app, sandbox)  accepted  dlv_000000000000000000000002
   R.
-       +0 ms  sent to a newer token or URL from here on
+       +0 ms  sent to a newer address, token or URL from here on
 
 fcm to …1234 (com.example.app)  accepted  dlv_000000000000000000000003
   R.

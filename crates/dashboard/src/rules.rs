@@ -142,6 +142,7 @@ async fn blocking_rules(
         earliest_send_at = earliest_send_at.max(stored_pause.pause.until.unwrap_or(earliest_send_at));
     }
     let phone_number = inputs.and_then(|inputs| inputs.to.phone.as_ref()).map(|phone_number| phone_number.0.as_str());
+    let phone_number = delivery.followed_address().filter(|_| delivery.channel.uses_phone()).or(phone_number);
     for (cap, ledger) in applicable_caps(api, (delivery, notification), phone_number) {
         if let Some(lifts_at) = api
             .call_store("caps", admin.deps.support.cap_usage(ledger))

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use crate::address_change::OnAddressChange;
 use crate::caps::{Cap, CapFull, OverCapAction};
 use crate::channel::ChannelKind;
 use crate::class::Class;
@@ -69,6 +70,7 @@ pub struct AdmissionRules {
     pub escalation: Option<Escalation>,
     /// At-least-once classes only: whether a message that may have arrived can still fail over to another provider.
     pub failover_after_unknown: bool,
+    pub on_address_change: OnAddressChange,
 }
 
 /// What a stored recipient has turned off, for a message that is sent to their address alone.

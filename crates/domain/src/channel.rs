@@ -168,6 +168,12 @@ impl ChannelKind {
         matches!(self.spec().address, AddressKind::Device)
     }
 
+    /// Whether a profile can hold the channel's address.
+    #[must_use]
+    pub const fn has_profile_address(self) -> bool {
+        matches!(self.spec().address, AddressKind::Email | AddressKind::Phone)
+    }
+
     #[must_use]
     pub const fn uses_phone(self) -> bool {
         matches!(self.spec().address, AddressKind::Phone)

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
+use crate::address_change::NewAddress;
 use crate::channel::ChannelKind;
 use crate::device::{DEVICE_SLOT_PREFIX, DeviceApp};
 use crate::digest::DigestMembership;
@@ -153,6 +154,13 @@ pub struct Delivery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "first_hash")]
     pub original_address_hash: Option<String>,
+    /// When the email address or phone number was read from the recipient's profile. Absent if the request had it. Needs
+    /// store format 0.7, as does the next field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub profile_read_at: Option<UnixMs>,
+    /// Set once the delivery has followed the profile. From then on, search finds it by the new address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new_address: Option<Box<NewAddress>>,
     /// App and environment of the target device, if the device specifies them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub device: Option<DeviceApp>,
@@ -259,6 +267,8 @@ impl Delivery {
             address_mask: plan.address_mask,
             address_hash: plan.address_hash,
             original_address_hash: None,
+            profile_read_at: None,
+            new_address: None,
             device: plan.device,
             last_reason: None,
             suppressed_at_accept: None,

@@ -270,6 +270,11 @@ impl Delivery {
             ParkReason::EndpointChanged => {
                 "The endpoint's URL has changed. An operator can replay the delivery to the new URL.".into()
             }
+            ParkReason::AddressChanged => {
+                "The address was removed from the recipient's profile, so the retry was not made. An operator can \
+                 send it again, which uses the current address."
+                    .into()
+            }
             ParkReason::UnrecognisedAnswer => {
                 "The provider returned an unrecognised response. An operator must review it.".into()
             }

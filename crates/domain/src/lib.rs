@@ -4,6 +4,7 @@
 //! time and the randomness (`StepContext`) and apply the result (`Transition`).
 
 pub mod action;
+pub mod address_change;
 pub mod admission;
 pub mod breaker;
 pub mod broadcast;

@@ -130,7 +130,7 @@ pub enum TimelineEvent {
         #[serde(rename = "into")]
         digest_id: NotificationId,
     },
-    /// The device's token changed; later calls use the new one.
+    /// The address, URL or device token changed; later calls use the new one.
     #[serde(rename = "readdressed")]
     TokenChanged,
     /// This escalation stage started, because no earlier stage had met the `skip_if` condition.

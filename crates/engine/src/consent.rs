@@ -1,29 +1,35 @@
-//! Loads the consent (suppressions and preferences) of claimed deliveries. It is read after the claim, so every earlier
-//! acknowledged change is seen, and once per claim batch, so no provider call needs a round trip of its own.
+//! Loads the consent (suppressions, preferences and removals) of claimed deliveries. It is read after the claim, so every
+//! earlier acknowledged change is seen, and once per claim batch, so no provider call needs a round trip of its own.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
+use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::consent::{self, Consent, ConsentQuery, ConsentSources};
+use belfry_core::policy::removals::Removals;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Claim;
-use belfry_domain::DeliveryId;
+use belfry_domain::{DeliveryId, Key};
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join};
 
+use crate::removals;
 use crate::settle::SharedState;
 
 static DEFAULT_CONSENT: LazyLock<Consent> = LazyLock::new(Consent::default);
 
-/// Consent by delivery. Has entries only for deliveries with non-default consent or whose lookup failed.
+/// Consent by delivery. Has entries only for deliveries with non-default values or whose lookup failed.
 #[derive(Default)]
-pub(super) struct BatchConsent(BTreeMap<DeliveryId, Result<Consent, StoreError>>);
+pub(super) struct BatchConsent {
+    consents: BTreeMap<DeliveryId, Result<Consent, StoreError>>,
+    removals: BTreeMap<DeliveryId, Result<Removals, StoreError>>,
+}
 
 impl BatchConsent {
     /// Returns the delivery's consent, or `None` if it could not be read.
     pub(super) fn get(&self, delivery: DeliveryId) -> Option<&Consent> {
-        match self.0.get(&delivery) {
+        match self.consents.get(&delivery) {
             None => Some(&DEFAULT_CONSENT),
             Some(consent) => consent.as_ref().ok(),
         }
@@ -31,7 +37,12 @@ impl BatchConsent {
 
     /// Returns why the delivery's consent could not be read.
     pub(super) fn error(&self, delivery: DeliveryId) -> Option<&StoreError> {
-        self.0.get(&delivery)?.as_ref().err()
+        self.consents.get(&delivery)?.as_ref().err()
+    }
+
+    /// Returns the removals of the delivery's recipient, if there are any and they can affect it.
+    pub(super) fn removals(&self, delivery: DeliveryId) -> Option<&Result<Removals, StoreError>> {
+        self.removals.get(&delivery)
     }
 }
 
@@ -41,7 +52,7 @@ pub(super) type ConsentLookup = futures::future::Shared<BoxFuture<'static, Arc<B
 /// When a batch was claimed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Claimed {
-    /// The accept has just checked the holders of its addresses, which takes a call to every shard.
+    /// The accept has just read the profiles, and checked the holders of its addresses, which takes a call to every shard.
     AtAccept,
     AfterWaiting,
 }
@@ -53,11 +64,15 @@ pub(super) fn load_for_claims<'a>(
 ) -> ConsentLookup {
     let policy = engine.policy();
     let holders = engine.deps.holders.as_ref().filter(|_| claimed == Claimed::AfterWaiting).cloned();
+    let mut removal_keys = Vec::new();
     let queries = claims.filter_map(|claim| {
+        if claimed == Claimed::AfterWaiting {
+            removal_keys.extend(removals::key_for(engine, &policy, claim).map(|key| (claim.delivery.id, key)));
+        }
         let is_required = policy.classes.get(&claim.delivery.class).is_some_and(|class| class.required);
         let inputs = claim.inputs.as_deref().unwrap_or_default();
         let mut query = ConsentQuery::new(&claim.delivery, &claim.notification, is_required)
-            .with_phone_hashes(|| engine.deps.renderer.phone_hashes(inputs));
+            .with_phone_hashes(|| engine.deps.renderer.phone_hashes(&claim.delivery, inputs));
         if let Some(source) = holders.as_ref().filter(|_| policy.offers_unsubscribe(&claim.delivery.class)) {
             query.include_holders(source.address_sent_alone(&claim.delivery, &claim.notification, inputs));
         }
@@ -69,8 +84,10 @@ pub(super) fn load_for_claims<'a>(
         (deps.suppressions.clone(), deps.preferences.clone(), deps.telemetry.clone());
     let defaults = deps.defaults.clone();
     let secret = deps.secret.clone();
+    let vault = deps.vault.clone();
     let lookup = async move {
-        let (mut consents, mut last_error) = (BatchConsent::default(), None);
+        let mut consents = BTreeMap::new();
+        let mut last_error = None;
         let sources = ConsentSources {
             suppressions: &*suppressions,
             preferences: &*preferences,
@@ -78,13 +95,14 @@ pub(super) fn load_for_claims<'a>(
             holders: holders.as_deref(),
             secret: &secret,
         };
-        let results = consent::load_consent(sources, queries).await;
+        let (results, removals) =
+            join(consent::load_consent(sources, queries), load_removals(vault.as_deref(), removal_keys)).await;
         for (id, consent) in ids.into_iter().zip(results) {
             match consent {
                 Ok(consent) if consent == *DEFAULT_CONSENT => {}
-                Ok(consent) => drop(consents.0.insert(id, Ok(consent))),
+                Ok(consent) => drop(consents.insert(id, Ok(consent))),
                 Err(error) => {
-                    consents.0.insert(id, Err(error.clone()));
+                    consents.insert(id, Err(error.clone()));
                     last_error = Some(error);
                 }
             }
@@ -92,7 +110,19 @@ pub(super) fn load_for_claims<'a>(
         if let Some(error) = last_error {
             telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
         }
-        Arc::new(consents)
+        Arc::new(BatchConsent { consents, removals })
     };
     lookup.boxed().shared()
+}
+
+async fn load_removals(
+    vault: Option<&Vault>,
+    keys: Vec<(DeliveryId, Key)>,
+) -> BTreeMap<DeliveryId, Result<Removals, StoreError>> {
+    let Some(vault) = vault.filter(|_| !keys.is_empty()) else { return BTreeMap::new() };
+    let reads = Box::pin(vault.get_each::<Removals>(keys.iter().map(|(_, key)| *key).collect())).await;
+    let with_id = |((id, _), read): ((DeliveryId, Key), Result<Option<Removals>, StoreError>)| {
+        Some((id, read.or_else(StoreError::absent_if_missing_key).transpose()?))
+    };
+    keys.into_iter().zip(reads).filter_map(with_id).collect()
 }

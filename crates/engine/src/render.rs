@@ -16,9 +16,13 @@ use crate::settle::DeliverySnapshot;
 
 /// Returns the key by which a provider deduplicates calls. An email gets a new one when it is redriven after the
 /// provider reported dropping it, because the provider would answer the old key with the dropped email's id and send
-/// nothing. The key changes only at a redrive, so a call and its retries always share one.
+/// nothing. The key changes only at a redrive or with the address, so a call that may have arrived and its resends share one.
 fn send_key(delivery: &Delivery) -> Key {
-    let key = delivery.id.send_key(delivery.send);
+    let mut key = delivery.id.send_key(delivery.send);
+    if delivery.new_address.is_some() {
+        // A provider refuses a key that it has seen with another address.
+        key = derive_key(KeyKind::Send, &[key.as_bytes(), delivery.address_hash.as_bytes()]);
+    }
     if delivery.channel != ChannelKind::Email {
         return key;
     }

@@ -8,7 +8,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::misses::Miss;
 use belfry_core::policy::ConfiguredProvider;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{ClaimToken, MarkAttemptedRequest, SettleRequest, WriteResult};
+use belfry_core::ports::deliveries::{ClaimToken, MarkAttemptedRequest, Owner, SettleRequest, WriteResult};
 use belfry_domain::ending::MissCause;
 use belfry_domain::funnel::Stage;
 use belfry_domain::outcome::OutcomeKind;
@@ -160,7 +160,10 @@ impl EngineState {
         loop {
             let context = self.step_context(claimed.provider);
             let transition = step(&claimed.delivery, claimed.class, event.clone(), context).ok()?;
-            let request = SettleRequest::new(transition.next, claimed.token);
+            let mut request = SettleRequest::new(transition.next, claimed.token);
+            if matches!(event, DeliveryEvent::AddressChanged(_)) {
+                request.readdressed_for = claimed.notification.map(Owner::from_notification).map(Box::new);
+            }
             match self.settler.settles.write(request.clone(), is_urgent).await {
                 Some(WriteResult::Done) => {
                     self.deps.telemetry.count_stages(&request.next, transition.reached, claimed.notification);

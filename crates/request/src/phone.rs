@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
 use belfry_core::crypto::secret::Secret;
-use belfry_domain::ChannelKind;
+use belfry_domain::{ChannelKind, Delivery};
 use serde::Deserialize;
 
 use super::address;
@@ -181,9 +181,9 @@ fn argentine_area_code_splits(digits: &str) -> impl Iterator<Item = (&str, &str)
     lengths.iter().filter_map(move |length| digits.split_at_checked(*length))
 }
 
-/// Returns the hash of every spelling of the phone number in a notification's stored inputs.
+/// Returns the hash of every spelling of a delivery's phone number. `inputs` are its notification's.
 #[must_use]
-pub fn hashes_in_inputs(secret: &Secret, inputs: &str) -> Vec<String> {
+pub fn delivery_hashes(secret: &Secret, delivery: &Delivery, inputs: &str) -> Vec<String> {
     #[derive(Deserialize)]
     struct Inputs {
         to: Destinations,
@@ -191,6 +191,9 @@ pub fn hashes_in_inputs(secret: &Secret, inputs: &str) -> Vec<String> {
     #[derive(Deserialize)]
     struct Destinations {
         phone: String,
+    }
+    if let Some(number) = delivery.followed_address() {
+        return address::all_hashes(secret, ChannelKind::Sms, number);
     }
     serde_json::from_str::<Inputs>(inputs)
         .map(|inputs| address::all_hashes(secret, ChannelKind::Sms, &inputs.to.phone))

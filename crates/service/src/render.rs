@@ -10,18 +10,21 @@ use belfry_accept::address_slot::AddressSlot;
 use belfry_accept::content_check::{ContentCheck, InspectMessage, person_pointer};
 use belfry_accept::links::LinkSealer;
 use belfry_accept::recent_renders::{HashedMessage, RecentRenders};
+use belfry_accept::stored_recipients::{profile_email, profile_phone};
+use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::{Address, RenderedContent, hash_with_settings};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::installation::InstallationStore;
-use belfry_core::ports::recipients::{DeviceRef, PlannedDevice};
+use belfry_core::ports::recipients::{DeviceRef, PlannedDevice, Profile};
 use belfry_core::ports::renderer::{MessageRenderError, MessageRenderer, RenderedMessage};
+use belfry_domain::address_change::{AddressChange, NewAddress};
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::{ChannelKind, Delivery, Notification, NotificationId, Priority};
 use belfry_request::fields::FieldProblem;
-use belfry_request::phone;
+use belfry_request::{address, phone};
 use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, DeviceSummary, RenderInputs};
 use belfry_templates::people::PeopleUsed;
@@ -134,10 +137,12 @@ impl MessageRenderer for Templates {
     async fn render(&self, delivery: &Delivery, inputs: &str) -> Result<RenderedMessage, MessageRenderError> {
         let &Delivery { notification, channel, ref slot, .. } = delivery;
         let recent = self.recent_renders.as_ref().and_then(|renders| renders.take(delivery.id, inputs));
+        let recent = recent.filter(|_| delivery.new_address.is_none());
         let mut inputs = RenderInputs::from_stored(inputs).map_err(|error| match error {
             StoreError::Newer(_) => MessageRenderError::Store(error),
             _ => MessageRenderError::Permanent("its stored content cannot be read".into()),
         })?;
+        inputs.apply_new_address(delivery);
         if channel == ChannelKind::Email {
             self.load_attachments(notification, &mut inputs).await?;
         }
@@ -216,8 +221,31 @@ impl MessageRenderer for Templates {
         RenderInputs::json_time_zone(inputs)
     }
 
-    fn phone_hashes(&self, inputs: &str) -> Vec<String> {
-        self.secret.as_ref().map(|secret| phone::hashes_in_inputs(secret, inputs)).unwrap_or_default()
+    fn follow_profile(&self, delivery: &Delivery, inputs: &str, profile: &Profile) -> Option<AddressChange> {
+        let channel = delivery.channel;
+        let current =
+            if channel.uses_phone() { profile_phone(profile)? } else { profile_email(profile)?.email.clone() };
+        let hash = address::hash(self.secret.as_ref()?, channel, &current.0);
+        let mask = address::mask(channel, &current);
+        let link_token = match &delivery.new_address {
+            // A resend must have the same links.
+            Some(followed) if hash == delivery.address_hash => followed.link_token.clone(),
+            _ => self.link_sealer.as_ref().and_then(|sealer| {
+                let token = RenderInputs::from_stored(inputs).ok()?.links?.tokens.remove(&delivery.slot)?;
+                sealer.readdress(&token, LinkedAddress { channel, hash: hash.clone(), mask: mask.clone() }, &current.0)
+            }),
+        };
+        Some(AddressChange {
+            new_address: NewAddress { address: Some(current.0), link_token },
+            address_hash: hash,
+            address_mask: mask,
+            content_hash: delivery.content_hash.clone(),
+            lane: delivery.lane.clone(),
+        })
+    }
+
+    fn phone_hashes(&self, delivery: &Delivery, inputs: &str) -> Vec<String> {
+        self.secret.as_ref().map(|secret| phone::delivery_hashes(secret, delivery, inputs)).unwrap_or_default()
     }
 
     fn device_app_and_environment(&self, inputs: &str, slot: &str) -> Option<(Option<String>, Option<String>)> {

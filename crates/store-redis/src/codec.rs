@@ -38,7 +38,9 @@ pub use claim::{ClaimHeader, read_claim, read_claim_fences};
 pub use delivery_body::encode_delivery_body;
 pub(crate) use header::HeaderReader;
 pub use hex::decode_hex;
-pub use index::{IndexKind, encode_index_entry, index_hash, label_hash, phone_term, provider_hash, state_hash};
+pub use index::{
+    IndexKind, address_terms, encode_index_entry, index_hash, label_hash, phone_term, provider_hash, state_hash,
+};
 pub(crate) use moved::{
     attachment_digests, encode_insert_args, encode_restore_args, encode_tombstone, read_low_byte_term,
     read_tombstone_state,

@@ -73,7 +73,7 @@ impl RedisStore {
 
     pub(super) async fn settle_all(&self, batch: &[SettleRequest]) -> Result<Vec<WriteResult>> {
         let mut parts = ArgList::with_capacity(3 * batch.len(), codec::TYPICAL_BODY_LEN * batch.len());
-        batch.iter().for_each(|request| push_delivery_args(&request.next, &mut parts));
+        batch.iter().for_each(|request| push_settle_args(request, &mut parts));
         let mut parts = parts.iter();
         let encode_settle = |request: &SettleRequest| {
             let [header, lane, body] = std::array::from_fn(|_| parts.next().unwrap_or_default());
@@ -305,9 +305,25 @@ impl RedisStore {
     }
 }
 
+/// Like [`push_delivery_args`], with the search terms of a new address after the header fields.
+fn push_settle_args(request: &SettleRequest, args: &mut ArgList) {
+    let Some(owner) = &request.readdressed_for else { return push_delivery_args(&request.next, args) };
+    args.push_with(|out| {
+        let end = out.len() + codec::layout::update::LEN;
+        codec::encode_header_fields(&request.next, out);
+        out.resize(end, 0);
+        out.extend(codec::address_terms(owner, &request.next));
+    });
+    push_lane_and_body(&request.next, args);
+}
+
 /// Adds a delivery's header fields, lane and body.
 fn push_delivery_args(delivery: &Delivery, args: &mut ArgList) {
     args.push_with(|out| codec::encode_header_fields(delivery, out));
+    push_lane_and_body(delivery, args);
+}
+
+fn push_lane_and_body(delivery: &Delivery, args: &mut ArgList) {
     args.push_display(&delivery.lane);
     args.push_with(|out| codec::encode_delivery_body(delivery, out));
 }

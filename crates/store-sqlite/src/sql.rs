@@ -99,6 +99,7 @@ statements! {
         d.done_fence, d.done_nonce, d.done_rev, c.fence, c.nonce, c.lease_until
         FROM deliveries d LEFT JOIN claims c ON c.id = d.id WHERE d.id = ?1";
     DELIVERY_BY_SEQ = "SELECT state, rev, fence, spent, body FROM deliveries WHERE seq = ?1";
+    SET_ADDRESS = "UPDATE deliveries SET address = ?2 WHERE seq = ?1";
     MARK_ATTEMPTED = "UPDATE deliveries SET spent = 1, rev = rev + 1 WHERE seq = ?1";
     PUT_DELIVERY = "UPDATE deliveries SET lane = ?2, state = ?3, alone = ?4, due_at = ?5, rev = ?6, spent = ?7,
         done_fence = ?8, done_nonce = ?9, done_rev = ?10, ended_at = ?11, receipt_until = ?12, body = ?13,

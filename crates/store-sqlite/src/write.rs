@@ -137,6 +137,10 @@ impl SqliteCore {
             return self.conflict_result(&row);
         }
         self.write_delivery(&row, update, marker)?;
+        if updated.new_address.is_some() {
+            let address = crate::rows::address_key(&updated.address_hash);
+            self.conn.prepare_cached(sql::SET_ADDRESS)?.execute(params![row.seq, address])?;
+        }
         if !matches!(updated.state, State::Sending { .. }) {
             self.end_claim(updated.id)?;
         }

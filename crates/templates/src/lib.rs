@@ -27,6 +27,7 @@ pub mod lint;
 mod locales;
 mod message_builders;
 mod meta;
+mod new_address;
 mod nulls;
 mod overlay;
 mod page;

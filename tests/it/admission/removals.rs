@@ -38,7 +38,7 @@ fn request(recipient: &str, class: &str, channel: &str) -> Value {
 }
 
 /// Sends with a `send_at` that is still ahead when the request arrives, however busy the machine is.
-fn send_later(server: &LiveServer, mut request: Value) -> String {
+pub fn send_later(server: &LiveServer, mut request: Value) -> String {
     wait_until("the message is scheduled", Duration::from_secs(60), || {
         let send_at = (Timestamp::now() + SignedDuration::from_secs(1)).to_string();
         request["send_at"] = send_at.clone().into();
@@ -58,13 +58,16 @@ fn assert_ends(server: &LiveServer, id: &str, expected: &str) {
 
 #[test]
 fn a_message_that_waited_does_not_reach_whoever_has_the_address_or_the_id_next() {
-    let cases: [(&str, &str, &[&str], &str); 7] = [
+    let cases: [(&str, &str, &[&str], &str); 10] = [
         ("news", "email", &[DELETED], RECIPIENT_GONE),
         ("news", "email", &[DELETED, "old"], RECIPIENT_GONE),
         ("news", "email", &["new"], ADDRESS_GONE),
         ("news", "email", &["new", "old"], SENT),
         ("news", "email", &["old"], SENT),
         ("receipt", "email", &[DELETED], SENT),
+        ("receipt", "email", &["new", DELETED], ADDRESS_GONE),
+        ("receipt", "email", &["new", DELETED, "next-owner"], ADDRESS_GONE),
+        ("security", "email", &["new", DELETED], SENT),
         ("receipt", "inbox", &[DELETED], RECIPIENT_GONE),
     ];
     on_both_stores(CONFIG, |server| {
@@ -87,32 +90,6 @@ fn a_message_that_waited_does_not_reach_whoever_has_the_address_or_the_id_next()
             assert_ends(server, &id, expected);
         }
     });
-}
-
-#[test]
-fn a_message_that_waited_for_a_cap_is_checked_too() {
-    let cap = "caps = ['one']\n[caps.one]\nper = 'recipient'\nlimit = 1\nwindow = '3s'\non_limit = 'defer'\n";
-    let server = LiveServer::start(Runtime::new().unwrap(), &format!("{CONFIG}{cap}"), &[]);
-    let is_deferred_by_cap = |id: &&String| {
-        let delivery = server.get(&format!("/v1/notifications/{id}"))["deliveries"][0].take();
-        delivery["state"] == "deferred" && delivery["reason"].as_str().unwrap().contains("cap")
-    };
-    let mut attempt = 0;
-    // On a busy machine the cap's window can end before the address changes. Another recipient then takes a turn.
-    let waiting_id = wait_until("a message waits while its address changes", Duration::from_secs(120), || {
-        attempt += 1;
-        let recipient = &format!("ann{attempt}");
-        set_email(&server, recipient, "old");
-        let send = |key| server.send(&format!("{recipient}/{key}"), &request(recipient, "news", "email"));
-        let ids = while_paused(&server, || ["a", "b"].map(send));
-        wait_until("the cap defers a message, or both are sent", Duration::from_secs(60), || {
-            let is_sent = |id: &String| server.get(&format!("/v1/notifications/{id}"))["state"] == SENT;
-            (ids.iter().any(|id| is_deferred_by_cap(&id)) || ids.iter().all(is_sent)).then_some(())
-        });
-        set_email(&server, recipient, "new");
-        ids.iter().find(is_deferred_by_cap).cloned()
-    });
-    assert_ends(&server, &waiting_id, ADDRESS_GONE);
 }
 
 #[test]

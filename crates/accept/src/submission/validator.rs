@@ -14,6 +14,7 @@ use belfry_request::object::RequestObject as _;
 use belfry_request::recipient::ParsedRecipient;
 use belfry_request::warnings::Warnings;
 use belfry_sandbox::{Purpose, Requester};
+use belfry_templates::RenderRules;
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, Destinations, InlineMessage, RenderInputs};
 use belfry_templates::push::PushFormat;
@@ -23,9 +24,10 @@ use super::{MAX_DELIVERIES, Refusal, Submission, ValidationContext};
 use crate::address_slot::{AddressSlot, device_scope, slot_pointer};
 use crate::inline::{self, ParsedContent};
 use crate::request::NewNotification;
+use crate::stored_recipients::channels_left_to_profile;
 use crate::{
-    brands, categories, channels, digest_items, provider_limits, push, recent_renders, send_window, unreadable,
-    warnings,
+    brands, categories, channels, digest_items, provider_limits, push, recent_renders, rollout, send_window,
+    unreadable, warnings,
 };
 
 /// Validates one request, regardless of the region it belongs to.
@@ -71,6 +73,7 @@ async fn validate<'a>(
     let is_digest_class = class.is_some_and(|class| context.is_digest_class(class));
     let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
     let safe_channels = context.request_context.recipients.channels_safe_from_loss(&parsed_to.to);
+    let mut profile_channels = channels_left_to_profile(&parsed_to.to, context.format);
     let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to);
     let ParsedRecipient { to, locale, time_zone } = parsed_to;
     let names_recipient = to.recipient.is_some();
@@ -82,6 +85,7 @@ async fn validate<'a>(
         return Err(Refusal { too_old: false, transient: true, errors: vec![unreadable::profile()] });
     }
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
+    profile_channels.retain(|channel| selection.channels.contains(channel));
     let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
     validator.check_sender(source.as_ref(), &slots);
     let brand = brands::read_brand(&mut validator.request, context, &slots, &mut validator.problems);
@@ -104,6 +108,7 @@ async fn validate<'a>(
                 category,
                 inputs,
                 slots,
+                profile_channels,
                 escalation,
                 skipped_devices,
                 skipped_channels: selection.skipped,
@@ -259,9 +264,23 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         is_digest_class: bool,
         hashing: Hashing,
     ) -> Option<Vec<String>> {
+        let context = self.context;
+        let tenant = &context.request_context.caller.tenant;
+        let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
+        let renderer = context.content_check;
+        if context.rules < RenderRules::V5 && frozen.people.is_some() {
+            match Box::pin(rollout::depends_on_attribute_rules(renderer, requester, frozen, slots)).await {
+                Ok(true) => frozen.source.set_template_rules(RenderRules::V5),
+                Ok(false) => {}
+                Err(timeouts) => {
+                    timeouts.into_iter().for_each(|problem| self.problems.add_transient(problem));
+                    return None;
+                }
+            }
+        }
         let inputs = &*frozen;
         let mut has_unread_badge = false;
-        let (context, mut unsupported_problem) = (self.context, None::<FieldProblem>);
+        let mut unsupported_problem = None::<FieldProblem>;
         let mut message_bytes = 0;
         let mut inspect = |index: usize, message: RenderedContent| {
             has_unread_badge |= matches!(&message, RenderedContent::Push { settings, .. } if settings.has_unread_badge);
@@ -280,9 +299,6 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
                 self.messages.push(message);
             }
         };
-        let tenant = &context.request_context.caller.tenant;
-        let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
-        let renderer = context.content_check;
         let rendered = match (&context.request_context.templates.render_cache, hashing) {
             (Some(cache), _) => cache.render_and_hash(renderer, requester, inputs, slots, &mut inspect).await,
             (None, Hashing::Required) => renderer.render_and_hash(requester, inputs, slots, &mut inspect).await,

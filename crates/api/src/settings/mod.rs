@@ -234,6 +234,9 @@ async fn change(
         if matches!(key.section, Section::Outbox | Section::AlertTargets) || key.is_cors_origins() {
             api.require_format(StoreFormat::V0_5, &dotted_key).await?;
         }
+        if changed.values(&dotted_key).is_some_and(|values| values.contains_key("on_address_change")) {
+            api.require_format(StoreFormat::V0_7, "on_address_change").await?;
+        }
         let provider = changed.values(&dotted_key).filter(|_| key.section == Section::Providers);
         if let Some(newer_key) = provider.and_then(newer_keys::find_newer_key) {
             api.require_format(StoreFormat::V0_5, &newer_key).await?;

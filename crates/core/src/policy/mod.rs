@@ -21,11 +21,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use belfry_domain::address_change::AddressRule;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::caps::Cap;
 pub use belfry_domain::lane::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
 use belfry_domain::login_code::CodeRules;
-use belfry_domain::{ChannelKind, Class, PacePlan};
+use belfry_domain::{ChannelKind, Class, Delivery, Notification, PacePlan};
 use http::Uri;
 
 use crate::brand::senders::AllowedSenders;
@@ -217,6 +218,12 @@ impl Policy {
         let channels = self.routes.keys().filter(|channel| **channel != ChannelKind::Inbox);
         let mut routes = channels.flat_map(|channel| self.channel_providers(*channel));
         routes.any(|route| route.provider != OUTBOX_PROVIDER && !self.outbox_names.contains(&route.provider))
+    }
+
+    #[must_use]
+    pub fn address_rule(&self, delivery: &Delivery, notification: &Notification) -> AddressRule {
+        let configured = self.admission_rules(&delivery.class).on_address_change;
+        delivery.address_rule(notification, configured, self.offers_unsubscribe(&delivery.class))
     }
 
     /// Whether `environment` may really send to `address`. If not, the message goes to the outbox. Only `live` sends

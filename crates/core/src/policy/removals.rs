@@ -63,6 +63,17 @@ impl Removals {
         self.deleted_at > Some(at)
     }
 
+    /// Whether any address has left the profile. Only the latest are kept, so this says more than any one hash.
+    #[must_use]
+    pub fn has_addresses(&self) -> bool {
+        !self.addresses.is_empty()
+    }
+
+    #[must_use]
+    pub fn is_removed_since(&self, address_hash: &str, at: UnixMs) -> bool {
+        self.addresses.get(address_hash).is_some_and(|removed_at| *removed_at >= at)
+    }
+
     /// Returns why a message that was accepted for this address at `accepted_at` may now reach someone else.
     #[must_use]
     pub fn block_reason(&self, address_hash: &str, accepted_at: UnixMs) -> Option<ReasonCode> {

@@ -121,12 +121,14 @@ pub struct SettleRequest {
     /// The updated delivery to store. In an `Arc`, because the caller keeps it for retries and telemetry.
     pub next: Arc<Delivery>,
     pub token: ClaimToken,
+    /// The delivery's owner, if this write gives it another address. The store then indexes it under that address.
+    pub readdressed_for: Option<Box<Owner>>,
 }
 
 impl SettleRequest {
     #[must_use]
     pub fn new(next: Delivery, token: ClaimToken) -> Self {
-        Self { next: Arc::new(next), token }
+        Self { next: Arc::new(next), token, readdressed_for: None }
     }
 }
 

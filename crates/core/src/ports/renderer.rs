@@ -2,9 +2,10 @@
 
 use async_trait::async_trait;
 use belfry_domain::Delivery;
+use belfry_domain::address_change::AddressChange;
 
 use super::StoreError;
-use super::recipients::PlannedDevice;
+use super::recipients::{PlannedDevice, Profile};
 use crate::message::{Address, RenderedContent};
 
 /// A message rendered from the inputs frozen at accept time.
@@ -56,8 +57,14 @@ pub trait MessageRenderer: Send + Sync + 'static {
         None
     }
 
-    /// Returns the address hash of every format of the recipient's phone number.
-    fn phone_hashes(&self, _inputs: &str) -> Vec<String> {
+    /// Returns the change that points the delivery at the profile's address for its channel, or `None` if the profile
+    /// has none. The change still has the delivery's content hash and lane.
+    fn follow_profile(&self, _delivery: &Delivery, _inputs: &str, _profile: &Profile) -> Option<AddressChange> {
+        None
+    }
+
+    /// Returns the address hash of every format of the delivery's phone number.
+    fn phone_hashes(&self, _delivery: &Delivery, _inputs: &str) -> Vec<String> {
         Vec::new()
     }
 

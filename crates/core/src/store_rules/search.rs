@@ -115,7 +115,8 @@ impl SearchQuery {
     }
 }
 
-/// Returns the address hash that a delivery was accepted with, even if its device's token has changed since.
+/// Returns the address hash that a delivery was accepted with, even if its device's token has changed since. A delivery
+/// that has followed a profile counts as accepted with its new address.
 #[must_use]
 pub fn address_hash_at_accept(delivery: &Delivery) -> &str {
     delivery.original_address_hash.as_ref().unwrap_or(&delivery.address_hash)

@@ -26,9 +26,9 @@ impl RecipientService {
         if !self.platform.format.allows(StoreFormat::V0_5).await? {
             return Ok(());
         }
-        // The deletion covers every address.
+        // The addresses stay, because a receipt outlives a deletion and must still not go to one of them.
         let mark = |stored: &mut Option<Removals>| {
-            stored.insert(Removals::default()).deleted_at = Some(self.platform.clock.now());
+            stored.get_or_insert_default().deleted_at = Some(self.platform.clock.now());
         };
         self.platform.vault.replace(self.removals_key(owner, id), mark).await
     }

@@ -51,6 +51,8 @@ named_enum!(
         EndpointChanged = "endpoint_changed",
         /// The endpoint did not accept the message before the class's expiry.
         EndpointFailing = "endpoint_failing",
+        /// The address has left the profile after a call that may have arrived there. Needs store format 0.7.
+        AddressChanged = "address_changed",
     }
 );
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::action::Action;
+use crate::address_change::AddressChange;
 use crate::admission::AdmissionVerdict;
 use crate::delivery::{DeferReason, ParkReason, StopRequest};
 use crate::device::UndeliverableReason;
@@ -52,6 +53,9 @@ pub enum DeliveryEvent {
         hash: String,
         mask: String,
     },
+    /// The delivery follows its recipient's profile. This ends the claim, so that the next one reads the suppressions of
+    /// the new address.
+    AddressChanged(Box<AddressChange>),
     /// The delivery is to be sent in a digest with the other items of this slot.
     JoinedDigestSlot(DigestSlot),
     /// The delivery is about to be merged into this digest.

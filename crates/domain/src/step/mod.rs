@@ -115,6 +115,11 @@ pub fn step(
         // Reports that arrived during the claim were stored but not applied until now.
         builder.apply_reports();
     }
+    if builder.updated.has_ended()
+        && let Some(new_address) = &mut builder.updated.new_address
+    {
+        new_address.address = None;
+    }
     builder.updated.rev += 1;
     let mut reached = builder.updated.stages().difference(delivery.stages());
     let is_missed = |delivery| Subject::Delivery(delivery).miss_cause().is_some();
@@ -150,6 +155,7 @@ impl TransitionBuilder<'_> {
             DeliveryEvent::Undeliverable(reason) => self.on_undeliverable(reason)?,
             DeliveryEvent::TokenRejectionReverted => self.on_token_rejection_reverted()?,
             DeliveryEvent::TokenChanged { hash, mask } => self.on_token_changed(hash, mask)?,
+            DeliveryEvent::AddressChanged(change) => self.on_address_changed(*change)?,
             DeliveryEvent::JoinedDigestSlot(slot) => self.on_joined_digest_slot(slot)?,
             DeliveryEvent::MergeStarted { digest_id } => self.on_merge_started(digest_id)?,
             DeliveryEvent::MergeAborted { digest_id } => self.on_merge_aborted(digest_id)?,

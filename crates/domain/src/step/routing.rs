@@ -1,6 +1,7 @@
-//! Changes of a delivery's provider, endpoint or device token.
+//! Changes of a delivery's provider, endpoint, device token or address.
 
 use super::{StepError, StepTelemetry, TransitionBuilder};
+use crate::address_change::AddressChange;
 use crate::delivery::{DeferReason, ParkReason, State};
 use crate::failover::{FailoverCause, FailoverTarget};
 use crate::lane::Lane;
@@ -59,6 +60,23 @@ impl TransitionBuilder<'_> {
         } = self.updated.state
         {
             self.queue_now();
+        }
+        Ok(())
+    }
+
+    /// Requeues the delivery for its new address. It is parked instead if a call may have arrived at the old one, because
+    /// the copies of one send must be identical.
+    pub(super) fn on_address_changed(&mut self, change: AddressChange) -> Result<(), StepError> {
+        let is_other_address = change.address_hash != self.updated.address_hash;
+        if is_other_address && self.updated.this_send_may_have_arrived() {
+            return self.on_parked(ParkReason::AddressChanged);
+        }
+        self.on_released()?;
+        if self.updated.state == State::Queued {
+            self.updated.apply_address_change(change);
+            if is_other_address {
+                self.updated.timeline.push(self.context.now, TimelineEvent::TokenChanged);
+            }
         }
         Ok(())
     }

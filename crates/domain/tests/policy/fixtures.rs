@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use belfry_domain::address_change::{AddressChange, NewAddress};
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::class::RetryPolicy;
 use belfry_domain::delivery::{DeferReason, NewDelivery, ParkReason, State, StopRequest};
@@ -238,6 +239,7 @@ const fn park_label(reason: ParkReason) -> &'static str {
         ParkReason::EndpointDisabled => "parked, endpoint disabled",
         ParkReason::EndpointChanged => "parked, endpoint changed",
         ParkReason::EndpointFailing => "parked, endpoint failing",
+        ParkReason::AddressChanged => "parked, address changed",
         ParkReason::Drift => "parked, content changed",
         ParkReason::UnrecognisedAnswer => "parked, unrecognised response",
     }
@@ -270,14 +272,12 @@ pub(crate) fn outcomes() -> Vec<(&'static str, Outcome)> {
 
 /// Returns a labelled example of every event, as the claim with [`FENCE`] would produce it.
 pub(crate) fn events() -> Vec<(String, DeliveryEvent)> {
+    let newer_version = StopRequest::Supersede { by_version: 3 };
     let mut cases: Vec<(String, DeliveryEvent)> = vec![
         ("admitted: call".into(), DeliveryEvent::Admitted(AdmissionVerdict::Call)),
         ("admitted: expired".into(), DeliveryEvent::Admitted(AdmissionVerdict::Expire)),
         ("admitted: cancelled".into(), DeliveryEvent::Admitted(AdmissionVerdict::Stop(cancel_request()))),
-        (
-            "admitted: superseded".into(),
-            DeliveryEvent::Admitted(AdmissionVerdict::Stop(StopRequest::Supersede { by_version: 3 })),
-        ),
+        ("admitted: superseded".into(), DeliveryEvent::Admitted(AdmissionVerdict::Stop(newer_version))),
         (
             "admitted: suppressed".into(),
             DeliveryEvent::Admitted(AdmissionVerdict::Suppress(Reason::new(ReasonCode::Unsubscribed))),
@@ -300,6 +300,7 @@ pub(crate) fn events() -> Vec<(String, DeliveryEvent)> {
         ("device dead".into(), DeliveryEvent::Undeliverable(UndeliverableReason::Dead)),
         ("token rejection reversed".into(), DeliveryEvent::TokenRejectionReverted),
         ("token changed".into(), DeliveryEvent::TokenChanged { hash: "ab".into(), mask: "…1234".into() }),
+        ("address changed".into(), DeliveryEvent::AddressChanged(Box::new(address_change()))),
     ];
     let duration = Duration::from_millis(5);
     for (name, outcome) in outcomes() {
@@ -392,4 +393,14 @@ fn over_cap_event() -> DeliveryEvent {
 
 fn near_future() -> UnixMs {
     NOW.plus(Duration::from_secs(5))
+}
+
+fn address_change() -> AddressChange {
+    AddressChange {
+        new_address: NewAddress { address: Some("ann@example.org".into()), link_token: None },
+        address_hash: "cd".into(),
+        address_mask: "a…@example.org".into(),
+        content_hash: "ef".into(),
+        lane: new_delivery(&class(SendOrder::SendThenRecord)).lane,
+    }
 }

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::policy::removals::Removals;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::delivery::{DeferReason, ParkReason, StopRequest};
+use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{Delivery, DeliveryEvent};
 
 use super::Attempt;
@@ -55,8 +57,17 @@ impl Admitted {
         }
 
         let admitted_at = engine.deps.clock.monotonic();
-        if delivery.merging_into().is_none() {
-            check_admission(attempt, delivery, &consents)?;
+        if delivery.merging_into().is_none()
+            && let Err(refusal) = check_admission(attempt, delivery, &consents)
+        {
+            // A suppression of the old address does not stop a message that follows the profile.
+            if is_address_suppression(&refusal)
+                && let Err(event @ (DeliveryEvent::AddressChanged(_) | DeliveryEvent::Deferred { .. })) =
+                    check_removals(attempt, &consents).await
+            {
+                return Err(event);
+            }
+            return Err(refusal);
         }
         if let Some(membership) = delivery.pending_digest() {
             // Its digest is sent instead.
@@ -65,10 +76,23 @@ impl Admitted {
         if collapse::has_version(claim) {
             Box::pin(collapse::check_newer_versions(engine, claim, delivery)).await?;
         }
-        if removals::may_have_lost_recipient(engine, claim) {
-            Box::pin(removals::check(engine, claim)).await?;
-        }
+        check_removals(attempt, &consents).await?;
         Ok(Self { consents, admitted_at, slot, _trial_slot: trial_slot })
+    }
+}
+
+fn is_address_suppression(event: &DeliveryEvent) -> bool {
+    matches!(event, DeliveryEvent::Admitted(AdmissionVerdict::Suppress(reason))
+        if SuppressionKind::ALL.iter().any(|kind| kind.reason_code() == reason.code))
+}
+
+async fn check_removals(attempt: &Attempt<'_>, consents: &BatchConsent) -> Result<(), DeliveryEvent> {
+    let &Attempt { engine, claim, .. } = attempt;
+    match consents.removals(claim.delivery.id) {
+        Some(Ok(removals)) => Box::pin(removals::check(engine, claim, removals)).await,
+        Some(Err(error)) => Err(engine.defer_for_unreadable(claim, "read", error.clone())),
+        None if removals::lacks_address(claim) => Box::pin(removals::check(engine, claim, &Removals::default())).await,
+        None => Ok(()),
     }
 }
 

@@ -157,7 +157,7 @@ impl DeadLetterService {
         let policy = (self.platform.policy)();
         let is_required = policy.classes.get(&notification.class).is_some_and(|class| class.required);
         let mut consent_query = ConsentQuery::new(delivery, notification, is_required)
-            .with_phone_hashes(|| phone::hashes_in_inputs(&self.platform.secret, inputs));
+            .with_phone_hashes(|| phone::delivery_hashes(&self.platform.secret, delivery, inputs));
         if policy.offers_unsubscribe(&notification.class) {
             consent_query.include_holders(self.directory.recipients.address_sent_alone(delivery, notification, inputs));
         }

@@ -370,9 +370,7 @@ impl DigestService {
         (items, content_check): (&[DigestItem], &dyn ContentCheck),
         (policy, class): (&Policy, &Class),
     ) -> DigestPlan {
-        let (Some(oldest_item), Some(newest_item)) = (items.first(), items.last()) else {
-            return DigestPlan::Unrenderable;
-        };
+        let Some(newest_item) = items.last() else { return DigestPlan::Unrenderable };
         let Some((inputs, slot)) = digest_inputs(newest_item, items) else { return DigestPlan::Unrenderable };
         let caller = Caller::background(&due_slot.owner, "");
         let category = &newest_item.record.notification.category;
@@ -396,24 +394,21 @@ impl DigestService {
             Err(problems) if problems.iter().any(|problem| problem.timed_out) => return DigestPlan::RenderTimeout,
             Err(_) => return DigestPlan::Unrenderable,
         };
-        let common_value = |field: fn(&NotificationRecord) -> &Option<String>| {
-            let value = field(&oldest_item.record);
-            items.iter().all(|item| field(&item.record) == value).then(|| value.clone()).flatten()
-        };
         let submission = Submission {
             escalation: None,
             class,
             category: category.clone(),
             inputs,
             slots,
+            profile_channels: Vec::new(),
             skipped_devices: Vec::new(),
             skipped_channels: [].into(),
             content_hashes,
             messages: Vec::new(),
             capable_routes: Vec::new(),
-            scope: common_value(|record| &record.notification.scope),
+            scope: common_value(items, |record| &record.notification.scope),
             reference: None,
-            group: common_value(|record| &record.notification.group),
+            group: common_value(items, |record| &record.notification.group),
             collapse: None,
             digest: newest_item.record.notification.digest_key.clone(),
             send_at: None,
@@ -427,6 +422,7 @@ impl DigestService {
         let mut digest = plan(submission, id, &arrival, self.digest_fingerprint(&members), plan_context);
         digest.notification.digest_items = members;
         inherit_destination(&mut digest, newest_item.delivery());
+        inherit_profile_address(&mut digest, items);
         DigestPlan::Planned(Box::new(digest))
     }
 
@@ -477,6 +473,12 @@ impl SlotScan {
     }
 }
 
+/// Returns the value of a field if all items have the same.
+fn common_value(items: &[DigestItem], field: fn(&NotificationRecord) -> &Option<String>) -> Option<String> {
+    let value = field(&items.first()?.record);
+    value.clone().filter(|_| items.iter().all(|item| field(&item.record) == value))
+}
+
 /// Returns how many leading items fit within the size limit; at least one.
 fn count_items_within_size_limit(items: &[DigestItem]) -> usize {
     let mut total_bytes = 0;
@@ -495,6 +497,13 @@ fn inherit_destination(digest: &mut NewNotification, item: &Delivery) {
         delivery.lane.clone_from(&item.lane);
         delivery.endpoint_generation = item.endpoint_generation;
     }
+}
+
+/// Makes a change of address that came after any of the items apply to the digest.
+fn inherit_profile_address(digest: &mut NewNotification, items: &[DigestItem]) {
+    let Some(oldest) = items.iter().find(|item| item.delivery().profile_read_at.is_some()) else { return };
+    digest.notification.send_at = oldest.record.notification.send_at.filter(|at| *at <= digest.notification.created_at);
+    digest.deliveries.iter_mut().for_each(|delivery| delivery.profile_read_at = oldest.delivery().profile_read_at);
 }
 
 /// Builds the digest's inputs: those of the newest item, with the data of all items, addressed to that item's address

@@ -9,6 +9,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use belfry_domain::action::{Action, ActionRequest};
+use belfry_domain::address_change::NewAddress;
 use belfry_domain::delivery::{ManualResolution, StopRequest};
 use belfry_domain::device::DeviceApp;
 use belfry_domain::digest::{DigestMembership, DigestSlot};
@@ -109,6 +110,20 @@ struct StoredDelivery<'a> {
     /// The run, and whether it reads the outcome.
     #[n(39)]
     waiter: Option<(ByteArray<12>, bool)>,
+    /// Milliseconds before `created_at`, which is usually 0.
+    #[n(40)]
+    profile_age: Option<i64>,
+    #[b(41)]
+    new_address: Option<StoredNewAddress<'a>>,
+}
+
+#[derive(Encode, Decode)]
+#[cbor(map)]
+struct StoredNewAddress<'a> {
+    #[b(0)]
+    address: Option<&'a str>,
+    #[b(1)]
+    link_token: Option<&'a str>,
 }
 
 #[derive(Encode, Decode)]
@@ -310,6 +325,9 @@ pub fn encode_delivery_body(delivery: &Delivery, out: &mut Vec<u8>) {
         clicked_at: to_millis(delivery.clicked_at),
         unsubscribed_at: to_millis(delivery.unsubscribed_at),
         engagement_nonce: delivery.engagement_nonce,
+        profile_age: delivery.profile_read_at.map(|at| delivery.created_at.0.wrapping_sub(at.0)),
+        new_address: (delivery.new_address.as_deref())
+            .map(|new| StoredNewAddress { address: new.address.as_deref(), link_token: new.link_token.as_deref() }),
         stage: delivery.escalation_stage.map(StoredStage::new),
     };
     write_cbor(&stored, out);
@@ -347,6 +365,10 @@ pub fn decode_delivery_body(body: &[u8], header: DeliveryHeader) -> Result<Deliv
         clicked_at: stored.clicked_at.map(UnixMs),
         unsubscribed_at: stored.unsubscribed_at.map(UnixMs),
         engagement_nonce: stored.engagement_nonce,
+        profile_read_at: stored.profile_age.map(|age| UnixMs(stored.created_at.wrapping_sub(age))),
+        new_address: stored.new_address.map(|StoredNewAddress { address, link_token }| {
+            Box::new(NewAddress { address: address.map(str::to_owned), link_token: link_token.map(str::to_owned) })
+        }),
         escalation_stage: stored.stage.map(StoredStage::decode).transpose()?,
         created_at: UnixMs(stored.created_at),
         due_at: header.due_at,

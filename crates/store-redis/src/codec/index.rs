@@ -1,6 +1,6 @@
 //! Search index entries, in the format of `lua/record.lua`.
 
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::{NewNotification, Owner};
 use belfry_core::store_rules::search::{Label, address_hash_at_accept, labels_of};
 use belfry_domain::Delivery;
 use belfry_domain::delivery::StateName;
@@ -94,6 +94,13 @@ pub fn phone_term(address_hash: &str) -> [u8; INDEX_TERM_LEN] {
 /// Returns the search term of each SMS delivery's phone number.
 fn phone_terms(deliveries: &[Delivery]) -> impl Iterator<Item = [u8; INDEX_TERM_LEN]> {
     deliveries.iter().filter(|delivery| delivery.channel.uses_phone()).map(|sms| phone_term(&sms.address_hash))
+}
+
+/// Returns the concatenated search terms of a delivery's new address.
+pub fn address_terms(owner: &Owner, delivery: &Delivery) -> Vec<u8> {
+    let hash = index_hash(IndexKind::Address, &[&owner.tenant, &owner.environment, &delivery.address_hash]);
+    let address_term = encode_index_entry(IndexKind::Address, hash);
+    phone_terms(std::slice::from_ref(delivery)).chain([address_term]).flatten().collect()
 }
 
 /// Returns the owner's hash and the concatenated index entries of a new record.

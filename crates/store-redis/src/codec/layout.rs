@@ -137,7 +137,8 @@ layouts! {
         INPUTS_LEN: 4,
         FINGERPRINT: 32,
     }
-    /// The script argument that carries the new values of a delivery's header fields.
+    /// The script argument that carries the new values of a delivery's header fields. The search terms of a new address
+    /// may follow it.
     update {
         STATE: 1,
         FLAGS: 1,

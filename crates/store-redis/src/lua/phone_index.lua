@@ -1,12 +1,6 @@
 -- The index of phone numbers finds the owners that have texted a number without reading other records. `phones` is a
 -- lexicographically sorted set whose members have the `phone_entry` layout.
 
--- `raw`: at least the notification's header. `term`: an index term of kind 'n'.
-local function index_phone(raw, nid, term)
-  call('ZADD', root .. 'phones', 0, sub(term, ${index_entry.HASH.range}) .. sub(raw, ${notification.OWNER_HASH.range})
-    .. sub(raw, ${notification.POSITION.range}) .. nid)
-end
-
 -- Whether a member's record still exists. A later record may have the same id, but not the same position.
 local function is_live_phone_entry(member)
   return sub(member, ${phone_entry.POSITION.range}) == call('GETRANGE',

@@ -11,6 +11,14 @@ local function roll_up(nid, update, named)
     index_entry(sub(raw, ${notification.POSITION.range}), ordinal_of(raw),
       sub(update, ${update.PROVIDER_TERM.range}), nid)
   end
+  for from = ${update.LEN} + 1, #update, ${INDEX_TERM_LEN} do
+    local term = sub(update, from, from + ${INDEX_TERM_LEN} - 1)
+    if sub(term, ${index_entry.KIND.range}) == 'n' then
+      index_phone(raw, nid, term)
+    else
+      index_entry(sub(raw, ${notification.POSITION.range}), ordinal_of(raw), term, nid)
+    end
+  end
   local old, was_held, was_ended, count_ =
     unpack_struct(${notification.STATE-DELIVERY_COUNT.format}, raw, ${notification.STATE})
   local state, _, ended = unpack_struct(${update.STATE-ENDED_AT.format}, update)

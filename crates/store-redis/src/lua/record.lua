@@ -41,6 +41,13 @@ local function index_entry(pos, ordinal, entry, nid)
   indexed[key] = (indexed[key] or '') .. entry .. pos .. nid
 end
 
+-- Adds a member to the index in phone_index.lua.
+-- `raw`: at least the notification's header. `term`: an index term of kind 'n'.
+local function index_phone(raw, nid, term)
+  call('ZADD', root .. 'phones', 0, sub(term, ${index_entry.HASH.range}) .. sub(raw, ${notification.OWNER_HASH.range})
+    .. sub(raw, ${notification.POSITION.range}) .. nid)
+end
+
 -- A global position is the position and a low byte, which is normally the shard's number. A restored record may have
 -- been accepted in another store, so its first term is '#' and its own low byte. Returns that byte, or -1.
 local function position_low_byte(nid)

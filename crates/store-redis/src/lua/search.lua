@@ -26,8 +26,8 @@ local function scan_key(key, entry)
   local pos_of = function(at)
     return (unpack_struct(${index_entry.POSITION.format}, text, at + ${index_entry.POSITION.offset}))
   end
-  -- State and provider id entries are appended when they arise, not in order of position.
-  if kind == 's' or kind == 'v' then
+  -- The entries of a state, a provider's id or a new address are appended when they arise, not in order of position.
+  if kind == 's' or kind == 'v' or kind == 'a' then
     table.sort(matches, function(one, other) return pos_of(one) < pos_of(other) end)
   end
   for i = #matches, 1, -1 do

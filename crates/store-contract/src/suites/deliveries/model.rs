@@ -142,7 +142,7 @@ impl Model {
         if is_retry { WriteResult::Done } else { WriteResult::Conflict(Box::new(stored)) }
     }
 
-    pub fn settle(&mut self, SettleRequest { next, token }: &SettleRequest) -> WriteResult {
+    pub fn settle(&mut self, SettleRequest { next, token, .. }: &SettleRequest) -> WriteResult {
         let Some(stored) = self.find_delivery(next.id).cloned() else { return WriteResult::NotFound };
         if self.last_settles.get(&next.id) == Some(&(*token, next.rev)) {
             return WriteResult::Done;

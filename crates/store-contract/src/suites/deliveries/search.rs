@@ -1,5 +1,6 @@
-use belfry_core::ports::deliveries::{Owner, WriteResult};
+use belfry_core::ports::deliveries::{Owner, SettleRequest, WriteResult};
 use belfry_core::ports::search::SearchQuery;
+use belfry_domain::address_change::NewAddress;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::{ChannelKind, NotificationId, RunId, State, UnixMs};
@@ -17,6 +18,8 @@ on_every_record_store!(
     address_search_returns_each_record_once,
     a_recipient_filter_finds_that_recipients_notifications,
     search_uses_the_address_at_accept_even_if_it_changes,
+    a_delivery_that_has_followed_a_profile_is_found_by_its_new_address,
+    a_phone_number_finds_an_sms_that_has_followed_a_profile,
     the_state_filter_uses_the_state_of_the_notification,
     search_never_returns_another_owners_notifications,
     a_page_never_exceeds_its_limit_and_paging_ends,
@@ -157,6 +160,40 @@ async fn search_uses_the_address_at_accept_even_if_it_changes(h: Harness) {
     assert_eq!(search_all(&h, query_by_address(&original_hash)).await, [notification_id("k")]);
     // The new address is not indexed. The record is found by its original address or by its recipient.
     assert_eq!(search_all(&h, query_by_address(&readdressed.address_hash)).await, []);
+}
+
+async fn a_delivery_that_has_followed_a_profile_is_found_by_its_new_address(h: Harness) {
+    let mut sms = as_sms(intent(&h, "followed"), "old");
+    sms.deliveries[0].profile_read_at = Some(UnixMs(5));
+    h.create(sms).await;
+    let claim = h.claim_batch(claim_request(1, 1)).await.claims.remove(0);
+    h.clock.step(1);
+    h.create(as_sms(intent(&h, "later"), "new")).await;
+    let mut followed = next_revision(&claim.delivery, State::Queued);
+    followed.address_hash = "new".into();
+    followed.new_address = Some(Box::new(NewAddress { address: Some("+1".into()), link_token: Some("token".into()) }));
+    let readdressed_for = Some(Box::new(acme()));
+    let request = SettleRequest { readdressed_for, ..SettleRequest::new(followed.clone(), claim.token) };
+    assert_eq!(h.settle_batch(vec![request]).await, [WriteResult::Done]);
+    assert_eq!(h.load_delivery(&followed).await, followed);
+    let by_address = |hash: &str| SearchQuery { address_hash: Some(hash.into()), limit: 1, ..query_all(acme()) };
+    assert_eq!(search_all(&h, by_address("new")).await, ["later", "followed"].map(notification_id));
+    h.finish_and_move(&query_all(acme())).await;
+    assert_eq!(search_all(&h, by_address("new")).await, ["later", "followed"].map(notification_id));
+    assert_eq!(search_all(&h, by_address("old")).await, []);
+}
+
+/// A STOP from the new number must reach the owner.
+async fn a_phone_number_finds_an_sms_that_has_followed_a_profile(h: Harness) {
+    h.create(as_sms(intent(&h, "k"), "old")).await;
+    let claim = h.claim_batch(claim_request(1, 1)).await.claims.remove(0);
+    let mut followed = next_revision(&claim.delivery, State::Queued);
+    followed.address_hash = "new".into();
+    followed.new_address = Some(Box::new(NewAddress { address: None, link_token: None }));
+    let readdressed_for = Some(Box::new(acme()));
+    h.settle_batch(vec![SettleRequest { readdressed_for, ..SettleRequest::new(followed.clone(), claim.token) }]).await;
+    assert_eq!(h.records().latest_sms_to("new").await.unwrap(), [(acme(), (&followed).into())]);
+    assert_eq!(h.records().latest_sms_to("old").await.unwrap(), []);
 }
 
 async fn the_state_filter_uses_the_state_of_the_notification(h: Harness) {
