@@ -116,7 +116,7 @@ impl WaitStep {
     }
 
     /// Returns the deadline of the run's open wait, which is stored as `until`. A wait for an event that fell due
-    /// during downtime is extended, unless it has been extended before.
+    /// during downtime is extended once, by no more than its own length, because every restart counts as downtime.
     pub(super) fn deadline_after_downtime(
         &self,
         until: UnixMs,
@@ -131,7 +131,8 @@ impl WaitStep {
         };
         let fell_due_in_downtime = record.at < until && until < resumed_at;
         let is_extended = || self.deadline_from(record.at, workflow, facts).is_none_or(|original| until > original);
-        if fell_due_in_downtime && !is_extended() { resumed_at.plus(EVENT_RETRY_PERIOD) } else { until }
+        let extension = until.since(record.at).min(EVENT_RETRY_PERIOD);
+        if fell_due_in_downtime && !is_extended() { resumed_at.plus(extension) } else { until }
     }
 
     /// Whether the run sent none of the messages that the condition reads, so that its result cannot change.

@@ -13,7 +13,7 @@ use belfry_core::records::{Change, Index, Records, Result};
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::{
     ActionResult, EVENT_RETRY_PERIOD, NextAction, RunEnd, RunError, RunId, RunState, RunStatus, SendNotification,
-    SendStep, StepOutcome, TriggerId, Workflow,
+    SendStep, StepKind, StepOutcome, TriggerId, Workflow,
 };
 use belfry_domain::{Lane, UnixMs};
 use belfry_sandbox::Sandbox;
@@ -49,11 +49,14 @@ fn redrive_time(run: &ActiveRun) -> Option<UnixMs> {
 
 /// Moves `due_since` if it is the original deadline of a wait that an outage extended. The time that the wait gave the
 /// caller does not use up the next message's expiry, and an event that came in that time is fresh.
-fn allow_for_extended_wait(state: &RunState, due_since: UnixMs) -> UnixMs {
-    let wait_ends = state.records.iter().filter_map(|record| match record.outcome {
-        StepOutcome::Matched { at } => Some(at),
-        StepOutcome::TimedOut { at } => Some(at.min(due_since.plus(EVENT_RETRY_PERIOD))),
-        _ => None,
+fn allow_for_extended_wait(workflow: &Workflow, state: &RunState, due_since: UnixMs) -> UnixMs {
+    let wait_ends = state.records.iter().zip(0..).filter_map(|(record, index)| {
+        let StepKind::Wait(wait) = &workflow.step(index)?.kind else { return None };
+        match record.outcome {
+            StepOutcome::Matched { at } => Some(at),
+            StepOutcome::TimedOut { at } => Some(at.min(due_since.plus(wait.timeout.min(EVENT_RETRY_PERIOD)))),
+            _ => None,
+        }
     });
     wait_ends.fold(due_since, Ord::max)
 }
@@ -232,7 +235,7 @@ impl StepRunner {
         // Version 0.3 cannot read a run with an expired step.
         let deadline = due_since.filter(|_| self.sends.format.is_known_to_allow(StoreFormat::V0_4)).and_then(|since| {
             let class = policy.classes.get(class).filter(|class| class.is_at_most_once())?;
-            let since = allow_for_extended_wait(run.state(), since);
+            let since = allow_for_extended_wait(&run.trigger.workflow, run.state(), since);
             Some(redriven_at.map_or(since, |at| at.max(since)).plus(class.expiry))
         });
         // With a past expiry the accept path refuses the request, unless it was accepted before a crash.

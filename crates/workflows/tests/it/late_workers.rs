@@ -164,6 +164,37 @@ async fn a_wait_gets_one_extension_for_downtime_and_none_without() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restart_extends_a_short_wait_by_no_more_than_its_own_length() {
+    for wait in [json!({"event": "paid", "timeout": "30s"}), json!({"event": "paid", "until": "{{ data.starts_at }}"})]
+    {
+        let harness = Harness::new(&[json!({"name": "pay", "wait_for": wait}), send("mail", "email", "welcome")]).await;
+        let id = harness.start("k", &booking(harness.clock.now().plus(30 * SECOND))).await;
+        tokio::time::advance(34 * SECOND).await;
+        let _workers = harness.start_workers();
+        run_workers_for(28 * SECOND).await;
+        assert_eq!(harness.outcomes(id).await, ["waiting", "pending"]);
+        run_workers_for(4 * SECOND).await;
+        assert_eq!(harness.outcomes(id).await, ["timed_out", "accepted"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_wait_adds_only_its_own_extension_to_the_expiry() {
+    for (downtime, expected) in [(4 * MINUTE, "accepted"), (6 * MINUTE, "skipped")] {
+        let wait = json!({"name": "pay", "wait_for": {"event": "paid", "timeout": "30s"}});
+        let harness = Harness::new(&[wait, mail_in("marketing")]).await;
+        harness
+            .policy
+            .send_modify(|policy| Arc::make_mut(policy).classes.get_mut("marketing").unwrap().expiry = 5 * MINUTE);
+        let id = harness.start("k", &to(&["ann"])).await;
+        tokio::time::advance(30 * SECOND + downtime).await;
+        let _workers = harness.start_workers();
+        run_workers_for(32 * SECOND).await;
+        assert_eq!(harness.outcomes(id).await, ["timed_out", expected]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_extended_wait_neither_uses_up_the_expiry_nor_hides_a_long_outage() {
     for (downtime, is_paid, expected) in [(MINUTE, false, "accepted"), (DAY, false, "skipped"), (DAY, true, "accepted")]
     {
