@@ -57,8 +57,12 @@ pub(crate) async fn resend_on_channel(
     let (scope, channel) =
         api.parse_fields(request, |Resend { holder, channel }, _| holder.into_scope().zip(channel)).await?;
     let (otp, caller) = (&api.features.otp, &auth.caller);
-    if api.call_store("code", otp.status(caller, &scope)).await?.valid_until.is_none() {
-        let detail = "has no valid code; the recipient must request one first";
+    let status = api.call_store("code", otp.status(caller, &scope)).await?;
+    if !status.has_unbound_code {
+        let detail = match status.valid_until {
+            Some(_) => "has only codes that approve one action each; the recipient must request the code again",
+            None => "has no valid code; the recipient must request one first",
+        };
         return Err(Problem::invalid(vec![FieldProblem::new("/recipient", detail)]));
     }
     if !has_provider(&(api.deps.policy)(), &channel) {

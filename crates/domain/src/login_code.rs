@@ -53,10 +53,13 @@ impl Default for CodeRules {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoginCode {
     pub digits: String,
-    /// Keyed hash of the digits. Guesses are compared by hash, so timing reveals nothing about the digits.
+    /// Keyed hash of the digits and the binding. Guesses are compared by hash, so timing reveals nothing about either.
     pub mac: Key,
     pub expires_at: UnixMs,
     pub used: bool,
+    /// Keyed hash of the text that says what the code approves. Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub binding: Option<Key>,
 }
 
 named_enum!(
@@ -128,15 +131,20 @@ pub struct LoginCodeState {
     /// minutes would have a one-in-six chance of success within a year.
     #[serde(rename = "wrong_in_all")]
     total_wrong_guesses: u32,
-    /// The notifications that carry the valid codes.
+    /// The notifications that carry the valid codes without a binding.
     #[serde(rename = "sent")]
     notification_ids: Vec<NotificationId>,
+    /// The other notifications, each with its code's binding.
+    #[serde(rename = "sent_bound", default, skip_serializing_if = "Vec::is_empty")]
+    bound_notifications: Vec<(NotificationId, Key)>,
 }
 
 /// The status that support staff may see; it contains no code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoginCodeStatus {
     pub valid_until: Option<UnixMs>,
+    /// Whether a valid code has no binding. Only the caller, who knows the text, can send any other again.
+    pub has_unbound_code: bool,
     pub tries_left: u8,
     pub locked_until: Option<UnixMs>,
     /// Until when the request limit blocks new codes.
@@ -150,8 +158,8 @@ impl LoginCode {
 }
 
 impl LoginCodeState {
-    /// Returns the code to send for `notification_id`: the newest one while a third of its validity remains, otherwise
-    /// `new_code`.
+    /// Returns the code to send for `notification_id`: the newest one with the binding of `new_code` while a third of
+    /// its validity remains, otherwise `new_code`.
     ///
     /// # Errors
     /// [`CodeRequestError`] if locked out or over the request limit; the request is not counted.
@@ -171,7 +179,10 @@ impl LoginCodeState {
             if let Some(until) = self.capped_until(rules) {
                 return Err(CodeRequestError::RateLimited(until));
             }
-            self.notification_ids.push(notification_id);
+            match new_code.binding {
+                Some(binding) => self.bound_notifications.push((notification_id, binding)),
+                None => self.notification_ids.push(notification_id),
+            }
             self.requests.push((notification_id, now.plus(rules.request_window)));
         }
         // Invalidate the codes when an address changes. Otherwise a user could use a code sent to their own address to
@@ -181,10 +192,12 @@ impl LoginCodeState {
             .any(|(channel, address)| self.address_hashes.get(channel).is_some_and(|previous| previous != address))
         {
             self.codes.clear();
+        }
+        if !self.codes.iter().any(|code| code.is_valid(now)) {
             self.address_hashes.clear();
         }
         self.address_hashes.extend(address_hashes.clone());
-        match self.codes.last() {
+        match self.codes.iter().rfind(|code| code.binding == new_code.binding) {
             Some(newest_code) if !newest_code.used && newest_code.expires_at.since(now) * 3 >= rules.validity => {
                 Ok(newest_code.clone())
             }
@@ -205,13 +218,24 @@ impl LoginCodeState {
         self.codes.retain(|code| code.used || !is_void(code));
     }
 
+    /// Returns the hashes of the addresses that the valid codes may have gone to.
+    pub fn address_hashes(&self) -> impl Iterator<Item = &String> {
+        self.address_hashes.values()
+    }
+
+    /// Returns the latest notification that carries a code without a binding.
+    #[must_use]
+    pub fn last_unbound_notification(&self) -> Option<NotificationId> {
+        self.notification_ids.last().copied()
+    }
+
     #[must_use]
     pub fn has_code(&self, mac: Key) -> bool {
         self.codes.iter().any(|code| code.mac == mac)
     }
 
-    /// Uses one try to check `guess_mac`, which is hashed like [`LoginCode::mac`]. A correct guess marks all valid
-    /// codes as used.
+    /// Uses one try to check `guess_mac`, which is hashed like [`LoginCode::mac`]. A correct guess marks all codes
+    /// with its binding as used.
     pub fn check(&mut self, idempotency_key: Key, guess_mac: Key, rules: &CodeRules, now: UnixMs) -> CodeCheckResponse {
         self.prune(now);
         if let Some(previous_check) =
@@ -224,7 +248,9 @@ impl LoginCodeState {
             };
         }
         let consumes_try = self.locked_until(rules).is_none() && self.codes.iter().any(|code| code.is_valid(now));
-        let verdict = match self.codes.iter().rfind(|code| code.mac == guess_mac) {
+        let guessed_code = self.codes.iter().rfind(|code| code.mac == guess_mac);
+        let binding = guessed_code.and_then(|code| code.binding);
+        let verdict = match guessed_code {
             Some(code) if code.used => CodeVerdict::Used,
             Some(code) if consumes_try && code.is_valid(now) => CodeVerdict::Ok,
             Some(_) => CodeVerdict::Expired,
@@ -232,7 +258,7 @@ impl LoginCodeState {
             None => CodeVerdict::NoCode,
         };
         if verdict == CodeVerdict::Ok {
-            self.codes.iter_mut().for_each(|code| code.used = true);
+            self.codes.iter_mut().filter(|code| code.binding == binding).for_each(|code| code.used = true);
             (self.wrong_guesses, self.total_wrong_guesses, self.wrong_guesses_until) = (0, 0, None);
         } else if consumes_try {
             let earlier_lockout_count = self.total_wrong_guesses / u32::from(rules.max_tries);
@@ -270,11 +296,10 @@ impl LoginCodeState {
 
     /// Removes and returns the notifications whose codes are no longer valid. Each is returned once.
     pub fn take_obsolete_notifications(&mut self, now: UnixMs) -> Vec<NotificationId> {
-        if self.codes.iter().any(|code| code.is_valid(now)) {
-            Vec::new()
-        } else {
-            std::mem::take(&mut self.notification_ids)
-        }
+        let is_obsolete = |binding| !self.codes.iter().any(|code| code.binding == binding && code.is_valid(now));
+        let unbound = self.notification_ids.extract_if(.., |_| is_obsolete(None));
+        let bound = self.bound_notifications.extract_if(.., |(_, binding)| is_obsolete(Some(*binding)));
+        unbound.chain(bound.map(|(id, _)| id)).collect()
     }
 
     /// Resets the wrong guesses and the request limit.
@@ -295,6 +320,7 @@ impl LoginCodeState {
         self.prune(now);
         LoginCodeStatus {
             valid_until: self.codes.iter().rfind(|code| code.is_valid(now)).map(|code| code.expires_at),
+            has_unbound_code: self.codes.iter().any(|code| code.binding.is_none() && code.is_valid(now)),
             tries_left: rules.max_tries.saturating_sub(self.wrong_guesses),
             locked_until: self.locked_until(rules),
             capped_until: self.capped_until(rules),
@@ -316,6 +342,7 @@ impl LoginCodeState {
         self.checks.drain(..self.checks.len().saturating_sub(MAX_HISTORY_ENTRIES));
         self.requests.retain(|(_, until)| now < *until);
         self.notification_ids.drain(..self.notification_ids.len().saturating_sub(MAX_HISTORY_ENTRIES));
+        self.bound_notifications.drain(..self.bound_notifications.len().saturating_sub(MAX_HISTORY_ENTRIES));
         if self.wrong_guesses_until.is_some_and(|until| now >= until) {
             self.wrong_guesses = 0;
         }

@@ -32,6 +32,7 @@ warning_codes! {
     SmsTooLong = "sms_too_long",
     ContentNotRendered = "content_not_rendered",
     CodeMayUseStoredAddress = "code_may_use_stored_address",
+    CodeReusedWithOtherData = "code_reused_with_other_data",
     NoRecipientsLeft = "no_recipients_left",
     DateWithoutLocalTime = "date_without_local_time",
     ReplacedOtherWorkspace = "replaced_other_workspace",

@@ -263,3 +263,107 @@ fn a_code_goes_to_the_given_address_first_and_warns_of_a_stored_one() {
         }
     }
 }
+
+fn payment(binding: &str) -> Value {
+    json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}, "binding": binding})
+}
+
+fn check_reason(server: &LiveServer, key: &str, code: &str, binding: Option<&str>) -> Value {
+    let mut body = check_request(code);
+    body["binding"] = json!(binding);
+    server.post(CHECK_PATH, key, &body)["reason"].take()
+}
+
+fn sent_code(server: &LiveServer, key: &str, body: &Value) -> String {
+    delivered_code(server, &request_code(server, key, body))
+}
+
+#[test]
+fn a_code_approves_only_its_binding() {
+    on_both_stores("[codes]\ndigits = 10\n", |server| {
+        let bakery = sent_code(server, "1", &payment("bakery"));
+        let stranger = sent_code(server, "2", &payment("stranger"));
+        let unbound = sent_code(server, "3", &code_request("ann@example.com"));
+        assert!(bakery != stranger && bakery != unbound && stranger != unbound);
+        assert_eq!(sent_code(server, "4", &payment("bakery")), bakery);
+        for (key, code, binding, reason) in [
+            ("a", &bakery, Some("stranger"), "wrong"),
+            ("b", &bakery, None, "wrong"),
+            ("c", &unbound, Some("bakery"), "wrong"),
+            ("d", &bakery, Some("bakery"), "ok"),
+            ("e", &bakery, Some("bakery"), "used"),
+            ("f", &unbound, None, "ok"),
+            ("g", &stranger, Some("stranger"), "ok"),
+        ] {
+            assert_eq!(check_reason(server, key, code, binding), reason, "{key}");
+        }
+        let other_binding = json!({"recipient": "ann", "purpose": "login", "code": bakery, "binding": "stranger"});
+        assert_eq!(server.call("POST", CHECK_PATH, Some("d"), Some(&other_binding)).1["code"], "key_reused");
+        request_code(server, "5", &payment("third"));
+        assert_eq!(server.call("POST", CODES_PATH, Some("6"), Some(&payment("fourth"))).1["code"], "too_many_codes");
+    });
+}
+
+#[test]
+fn a_binding_survives_a_restart_unreadably_and_is_erased_with_its_recipient() {
+    let mut server = LiveServer::start_persistent(Runtime::new().unwrap(), "", &[]);
+    let bindings = ["5.00 EUR to Bakery", "9000.00 EUR to Mallory"];
+    let codes = bindings.map(|binding| sent_code(&server, &binding[..4], &payment(binding)));
+    let files = ["belfry.db", "belfry.db-wal"].map(|name| std::fs::read(server.dir.path().join(name)).unwrap());
+    assert!(!String::from_utf8_lossy(&files.concat()).contains("EUR to"));
+    server.restart("");
+    assert_eq!(check_reason(&server, "a", &codes[0], Some(bindings[0])), "ok");
+    while server.post("/v1/erasures", "erase", &json!({"recipient": "ann"}))["done"] == false {}
+    assert_eq!(check_reason(&server, "b", &codes[1], Some(bindings[1])), "no_code");
+}
+
+#[test]
+fn a_code_that_is_reused_with_other_data_gets_a_warning() {
+    let server = LiveServer::start(Runtime::new().unwrap(), "", &[]);
+    for (reference, amount, binding, expected) in [
+        ("1", 5, None, ""),
+        ("2", 5, None, ""),
+        ("3", 9_000, None, "code_reused_with_other_data"),
+        ("4", 7, Some("7"), ""),
+    ] {
+        let body = json!({"recipient": "ann", "purpose": "pay", "to": {"email": "ann@example.com"},
+            "reference": reference, "data": {"amount": amount}, "binding": binding});
+        assert_eq!(server.warning_codes("POST", CODES_PATH, &body), expected, "{reference}");
+    }
+}
+
+#[test]
+fn a_code_is_void_once_an_address_that_it_went_to_leaves_the_profile() {
+    on_both_stores("[codes]\ndigits = 10\nlimit = 20\n", |server| {
+        let set_email =
+            |email: &str| server.put("/v1/recipients/ann", &json!({"email": email, "phone": "+46701234567"}));
+        let holder = json!({"recipient": "ann", "purpose": "login"});
+        let by = |channel: &str| json!({"recipient": "ann", "purpose": "login", "channels": [channel]});
+        set_email("first@example.com");
+        let shared = sent_code(server, "1", &by("email"));
+        assert_eq!(sent_code(server, "2", &by("sms")), shared);
+        set_email("second@example.com");
+        assert_eq!(server.post("/v1/codes/status", "k", &holder), json!({"tries_left": 5}));
+        let replacement = sent_code(server, "3", &by("sms"));
+        assert_eq!(check_reason(server, "a", &shared, None), "wrong");
+        assert_eq!(check_reason(server, "b", &replacement, None), "ok");
+
+        let emailed = sent_code(server, "4", &by("email"));
+        set_email("third@example.com");
+        assert_eq!(check_reason(server, "c", &emailed, None), "no_code");
+
+        // Neither a code that went only by SMS nor one for the new address is affected.
+        let texted = sent_code(server, "5", &by("sms"));
+        set_email("fourth@example.com");
+        assert_eq!(check_reason(server, "d", &texted, None), "ok");
+        let to = |email: &str| json!({"recipient": "ann", "purpose": "login", "channels": ["email"], "to": {"email": email}});
+        let verifying = sent_code(server, "6", &to("fifth@example.com"));
+        set_email("fifth@example.com");
+        assert_eq!(check_reason(server, "e", &verifying, None), "ok");
+
+        // The caller may still choose the old address, and that code must work.
+        sent_code(server, "7", &by("sms"));
+        set_email("sixth@example.com");
+        assert_eq!(check_reason(server, "f", &sent_code(server, "8", &to("fifth@example.com")), None), "ok");
+    });
+}

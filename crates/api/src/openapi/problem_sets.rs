@@ -187,7 +187,10 @@ problem_set!(
 );
 problem_set!(
     /// Problems of the login code endpoints.
-    CodeProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused, Code::TooManyCodes, Code::CodesLocked]
+    CodeProblems = COMMON_CODES,
+        BODY_CODES,
+        IDEMPOTENCY_CODES,
+        [Code::KeyReused, Code::InvalidState, Code::TooManyCodes, Code::CodesLocked]
 );
 problem_set!(
     /// Problems of a webhook endpoint's key rotation or replay.

@@ -9,7 +9,7 @@ use belfry_domain::login_code::{CodeCheckResponse, CodeRequestError, CodeVerdict
 use belfry_domain::timeline::EntryPoint;
 use belfry_request::instant::rfc3339;
 use belfry_request::object::request;
-use belfry_service::otp::{CodeHolder, NewCode, scope_part};
+use belfry_service::otp::{CodeHolder, CodeUnavailable, NewCode, binding_text, scope_part};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -20,7 +20,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
-use crate::state::SharedApi;
+use crate::state::{SharedApi, needs_upgrade_problem};
 use crate::warnings::WarningHeaders;
 
 #[derive(Serialize, ToSchema)]
@@ -38,6 +38,8 @@ request! {
         purpose: Option<String> = scope_part().example("login"),
         /// The code as the user typed it. Spaces and hyphens are ignored.
         code: Option<String> = text(64).required(),
+        /// The text that the code was requested with, if any. Build it from what you are about to carry out.
+        binding: Option<String> = binding_text(),
     }
 }
 
@@ -54,8 +56,8 @@ pub struct CodeChecked {
 
 /// Send a login code
 ///
-/// Sends the current code again if at least a third of its lifetime remains, otherwise a new code. A request with a new
-/// idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
+/// Sends the current code with the same `binding` again if at least a third of its lifetime remains, otherwise a new code.
+/// A request with a new idempotency key sends a message; repeating a key sends nothing. The body may be at most 64 KiB.
 #[utoipa::path(
     post,
     path = "/v1/codes",
@@ -97,10 +99,15 @@ pub async fn send(
     Ok(with_replay_header((StatusCode::ACCEPTED, warnings, Json(CodeSent { expires_at, notification })), replayed))
 }
 
-pub fn code_request_problem(api: &SharedApi, error: CodeRequestError) -> Problem {
+pub fn code_request_problem(api: &SharedApi, error: CodeUnavailable) -> Problem {
     let (code, cause, until) = match error {
-        CodeRequestError::RateLimited(until) => (Code::TooManyCodes, "Too many codes were requested", until),
-        CodeRequestError::Locked(until) => (Code::CodesLocked, "Too many incorrect codes were entered", until),
+        CodeUnavailable::BindingBlocked(blocker) => return needs_upgrade_problem("binding", blocker),
+        CodeUnavailable::Throttled(CodeRequestError::RateLimited(until)) => {
+            (Code::TooManyCodes, "Too many codes were requested", until)
+        }
+        CodeUnavailable::Throttled(CodeRequestError::Locked(until)) => {
+            (Code::CodesLocked, "Too many incorrect codes were entered", until)
+        }
     };
     let detail = format!("{cause} for this recipient and purpose. No code can be sent before {}.", rfc3339(until));
     Problem { retry_after_secs: until.since(api.deps.clock.now()).as_secs() + 1, ..Problem::new(code, detail) }
@@ -141,23 +148,23 @@ pub async fn check(
     request: Request,
 ) -> Result<Response, Problem> {
     let key = idempotency_key(request.headers())?;
-    let (code_scope, submitted_code) = api
-        .parse_fields(request, |CodeCheck { recipient, purpose, code }, _| {
-            CodeHolder { recipient, purpose }.into_scope().zip(code)
+    let (code_scope, submitted_code, binding) = api
+        .parse_fields(request, |CodeCheck { recipient, purpose, code, binding }, _| {
+            Some((CodeHolder { recipient, purpose }.into_scope()?, code?, binding))
         })
         .await?;
     api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
-    let (outcome, replayed) =
-        match api.call_store("code", api.features.otp.check(&auth.caller, &key, &code_scope, &submitted_code)).await? {
-            CodeCheckResponse::First(check_result) => (check_result, false),
-            CodeCheckResponse::Duplicate(check_result) => (check_result, true),
-            CodeCheckResponse::KeyReused => {
-                return Err(Problem::new(
-                    Code::KeyReused,
-                    "This idempotency key was already used to check a different code.",
-                ));
-            }
-        };
+    let check = api.features.otp.check(&auth.caller, &key, &code_scope, binding.as_deref(), &submitted_code);
+    let (outcome, replayed) = match api.call_store("code", check).await? {
+        CodeCheckResponse::First(check_result) => (check_result, false),
+        CodeCheckResponse::Duplicate(check_result) => (check_result, true),
+        CodeCheckResponse::KeyReused => {
+            return Err(Problem::new(
+                Code::KeyReused,
+                "This idempotency key was already used to check a different code or binding.",
+            ));
+        }
+    };
     let (valid, locked_until) = (outcome.verdict == CodeVerdict::Ok, outcome.locked_until.map(rfc3339));
     Ok(with_replay_header(
         Json(CodeChecked { valid, reason: outcome.verdict, tries_left: outcome.tries_left, locked_until }),

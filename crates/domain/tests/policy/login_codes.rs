@@ -21,6 +21,7 @@ fn request_code_for(
         mac: test_key(at_secs),
         expires_at: UnixMs((at_secs + 600) * 1000),
         used: false,
+        binding: None,
     };
     let addresses = [(ChannelKind::Email, address.to_owned())].into();
     let code = state.issue(
@@ -105,4 +106,33 @@ fn a_login_code_in_a_provider_response_is_redacted_but_the_status_code_is_not() 
     };
     outcome.redact_long_numbers();
     assert_eq!(outcome.reason().detail.as_deref(), Some("550 5.7.1 '… is your code' 21610"));
+}
+
+#[test]
+fn bindings_have_their_own_codes_and_messages_but_share_the_tries() {
+    let rules = CodeRules::default();
+    let mut state = LoginCodeState::default();
+    request_code(&mut state, 0).unwrap();
+    let stored = serde_json::to_string(&state).unwrap();
+    assert!(!stored.contains("binding") && !stored.contains("sent_bound"), "an older release must read {stored}");
+    for seed in [1, 2] {
+        let binding = Some(test_key(100 + seed));
+        let code = LoginCode {
+            digits: seed.to_string(),
+            mac: test_key(seed),
+            expires_at: UnixMs(600_000),
+            used: false,
+            binding,
+        };
+        let issued = state.issue(NotificationId(test_key(seed)), &[].into(), &code, &rules, UnixMs(0));
+        assert!(issued == Ok(code));
+    }
+    assert_eq!(check_guess(&mut state, 1, 1), (CodeVerdict::Ok, 5));
+    assert_eq!(state.take_obsolete_notifications(UnixMs(1_000)), [NotificationId(test_key(1))]);
+    assert_eq!(check_guess(&mut state, 0, 2), (CodeVerdict::Ok, 5));
+    let status = state.clone().status(&rules, UnixMs(2_000));
+    assert_eq!((status.valid_until, status.has_unbound_code), (Some(UnixMs(600_000)), false));
+    assert_eq!(check_guess(&mut state.clone(), 2, 600).0, CodeVerdict::Expired);
+    assert_eq!([3, 4, 5, 6, 7].map(|at| check_guess(&mut state, 9, at).1), [4, 3, 2, 1, 0]);
+    assert_eq!(check_guess(&mut state, 2, 8).0, CodeVerdict::Locked);
 }

@@ -21,26 +21,31 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_core::timeout::with_timeout;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::login_code::{
     CodeCheckResponse, CodeRequestError, CodeRules, CodeVerdict, LoginCode, LoginCodeState, LoginCodeStatus,
 };
+use belfry_domain::notification::Fingerprint;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Key, NotificationId, UnixMs};
 use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json;
 use belfry_request::json::Node;
+use belfry_request::warnings::WarningCode;
 
 use self::request::CodeRequest;
-pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, scope_part};
+pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, binding_text, scope_part};
 use self::validity::CodeValidity;
 use crate::deliveries::DeliveryService;
 
 const CODE_CLASS: &str = "code";
 /// Maximum time a code check spends cancelling notifications whose code is no longer valid.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
+const OTHER_DATA_WARNING: &str = "This request has other `data` than the previous one, but sends the same code, which \
+    therefore approves both. Pass a `binding` that says what the code approves, in the request and in the check.";
 
 impl CodeScope {
     pub(super) fn document_key(&self, caller: &Caller) -> Key {
@@ -48,10 +53,18 @@ impl CodeScope {
     }
 }
 
+/// Why a valid request gets no code now.
+#[derive(Clone, Copy, Debug)]
+pub enum CodeUnavailable {
+    Throttled(CodeRequestError),
+    /// An older release, which cannot read a binding, may still need the store.
+    BindingBlocked(FormatBlocker),
+}
+
 /// Why the notification for a code was not accepted.
 enum SendCodeError {
     Refused(Refusal),
-    Throttled(CodeRequestError),
+    Unavailable(CodeUnavailable),
     Store(StoreError),
 }
 
@@ -86,11 +99,11 @@ impl OtpService {
         caller: &Caller,
         arrival: &Arrival,
         node: &Node<'_>,
-    ) -> Result<Result<AcceptOutcome, CodeRequestError>, StoreError> {
+    ) -> Result<Result<AcceptOutcome, CodeUnavailable>, StoreError> {
         match self.try_send(caller, arrival, node).await {
             Ok(outcome) => Ok(Ok(outcome)),
             Err(SendCodeError::Refused(refusal)) => Ok(Ok(AcceptOutcome::Refused(refusal))),
-            Err(SendCodeError::Throttled(reason)) => Ok(Err(reason)),
+            Err(SendCodeError::Unavailable(reason)) => Ok(Err(reason)),
             Err(SendCodeError::Store(error)) => Err(error),
         }
     }
@@ -122,23 +135,8 @@ impl OtpService {
             context,
         )
         .await?;
-        self.require_format(&trial_submission).await?;
-        let rules = CodeRules {
-            validity: policy.login_code_rules.validity.min(trial_submission.class.expiry),
-            ..policy.login_code_rules
-        };
-        let (document_key, address_hashes) =
-            (request.scope.document_key(caller), self.verifiable_address_hashes(&trial_submission));
-        let validity = CodeValidity::new(&self.platform, document_key);
-        let new_code = self.generate_code(&validity, &rules, now);
-        let issue_code = |code_state: &mut Option<LoginCodeState>| {
-            let state = code_state.get_or_insert_default();
-            let may_reuse_code = validity.void_lost_codes(state).is_ok();
-            let code = state.issue(id, &address_hashes, &new_code, &rules, now)?;
-            Ok(if may_reuse_code { code } else { state.add_code(&new_code) })
-        };
-        let code =
-            self.platform.vault.update(document_key.into(), issue_code).await?.map_err(SendCodeError::Throttled)?;
+        self.require_format(&request, &trial_submission).await?;
+        let (code, resent_id) = self.issue_code(caller, id, &request, &trial_submission, now).await?;
 
         let valid_until = format_time_of_day(code.expires_at, trial_submission.inputs.time_zone.as_deref());
         let mut submission =
@@ -150,6 +148,11 @@ impl OtpService {
         submission.expires_at = Some(code.expires_at);
         let mut warnings = std::mem::take(&mut submission.warnings);
         request.check_stored_addresses(&submission.slots, &mut warnings);
+        if let Some(resent_id) = resent_id
+            && self.has_other_data(caller, resent_id, &request_fingerprint).await
+        {
+            warnings.add(WarningCode::CodeReusedWithOtherData, OTHER_DATA_WARNING);
+        }
         let new_notification = plan(
             submission,
             id,
@@ -163,8 +166,50 @@ impl OtpService {
         Ok(outcome.ok_or_else(|| StoreError::Corrupt("the accept returned no result".into()))?)
     }
 
-    /// Refuses early what accept would refuse after the request has used up a limit.
-    async fn require_format(&self, submission: &Submission<'_>) -> Result<(), SendCodeError> {
+    /// Stores the code to send. If an earlier notification has the same code and no binding, also returns its id.
+    async fn issue_code(
+        &self,
+        caller: &Caller,
+        id: NotificationId,
+        request: &CodeRequest,
+        submission: &Submission<'_>,
+        now: UnixMs,
+    ) -> Result<(LoginCode, Option<NotificationId>), SendCodeError> {
+        let rules = (self.platform.policy)().login_code_rules;
+        let rules = CodeRules { validity: rules.validity.min(submission.class.expiry), ..rules };
+        let (document_key, address_hashes) =
+            (request.scope.document_key(caller), self.verifiable_address_hashes(submission));
+        let validity = CodeValidity::load(&self.platform, caller, &request.scope).await?;
+        let binding = request.binding.as_deref().map(|text| validity.hash_of_binding(text));
+        let new_code = self.generate_code(&validity, binding, &rules, now);
+        let issue = |code_state: &mut Option<LoginCodeState>| {
+            let state = code_state.get_or_insert_default();
+            let may_reuse_code = validity.void_lost_codes(state).is_ok();
+            validity.void_misdirected_codes(state, &address_hashes);
+            let previous_id = state.last_unbound_notification();
+            let code = state.issue(id, &address_hashes, &new_code, &rules, now).map_err(CodeUnavailable::Throttled)?;
+            Ok((if may_reuse_code { code } else { state.add_code(&new_code) }, previous_id))
+        };
+        let (code, previous_id) =
+            self.platform.vault.update(document_key.into(), issue).await?.map_err(SendCodeError::Unavailable)?;
+        let resent_id = previous_id.filter(|_| binding.is_none() && code != new_code);
+        Ok((code, resent_id))
+    }
+
+    /// Whether the request's `data` differs from that of an earlier one. A failed read costs only the warning.
+    async fn has_other_data(&self, caller: &Caller, earlier_id: NotificationId, request: &Fingerprint) -> bool {
+        let earlier = self.deliveries.without_history().read(&caller.owner(), earlier_id).await.ok().flatten();
+        let pointers = earlier.map(|record| record.notification.fingerprint.differing_fields(request));
+        pointers.into_iter().flatten().any(|pointer| pointer.starts_with("/data"))
+    }
+
+    /// Refuses what the store's format cannot hold, before the request has used up a limit.
+    async fn require_format(&self, request: &CodeRequest, submission: &Submission<'_>) -> Result<(), SendCodeError> {
+        if request.binding.is_some()
+            && let Err(blocker) = self.platform.format.raise(StoreFormat::V0_7).await?
+        {
+            return Err(SendCodeError::Unavailable(CodeUnavailable::BindingBlocked(blocker)));
+        }
         let channel = ChannelKind::find_newer(submission.slots.iter().map(|slot| slot.channel));
         newer_channel_refusal(&self.platform.format, channel)
             .await?
@@ -179,15 +224,22 @@ impl OtpService {
         slots.map(|slot| (entry(slot.channel), slot.hash(&self.platform.secret))).collect()
     }
 
-    fn generate_code(&self, validity: &CodeValidity<'_>, rules: &CodeRules, now: UnixMs) -> LoginCode {
+    fn generate_code(
+        &self,
+        validity: &CodeValidity<'_>,
+        binding: Option<Key>,
+        rules: &CodeRules,
+        now: UnixMs,
+    ) -> LoginCode {
         // The modulo bias is below one in a billion.
         let number = self.platform.rng.next_u64() % 10_u64.pow(rules.digits.into());
         let digits = format!("{number:0width$}", width = rules.digits.into());
         LoginCode {
-            mac: validity.mac_of_new_code(&digits, now),
+            mac: validity.mac_of_new_code(&digits, binding, now),
             digits,
             expires_at: now.plus(rules.validity),
             used: false,
+            binding,
         }
     }
 
@@ -201,17 +253,20 @@ impl OtpService {
         caller: &Caller,
         key: &str,
         scope: &CodeScope,
+        binding: Option<&str>,
         entered_code: &str,
     ) -> Result<CodeCheckResponse, StoreError> {
         let (document_key, rules) = (scope.document_key(caller), (self.platform.policy)().login_code_rules);
         // Ignore spaces and hyphens, since users type the code as it is displayed: "482 913".
         let digits = entered_code.replace(|character: char| character.is_whitespace() || character == '-', "");
-        let validity = CodeValidity::new(&self.platform, document_key);
+        let validity = CodeValidity::load(&self.platform, caller, scope).await?;
+        let binding = binding.map(|text| validity.hash_of_binding(text));
         let attempt_key = derive_notification_id(caller, key, None).0;
         let check = |stored_state: &mut Option<LoginCodeState>| {
             let (state, now) = (stored_state.get_or_insert_default(), self.platform.clock.now());
             let result = validity.void_lost_codes(state).map(|()| {
-                let guess_mac = validity.mac_of_guess(&digits, state);
+                validity.void_misdirected_codes(state, &BTreeMap::new());
+                let guess_mac = validity.mac_of_guess(&digits, binding, state);
                 (state.check(attempt_key, guess_mac, &rules, now), state.take_obsolete_notifications(now))
             });
             stored_state.take_if(|stored_state| stored_state.retain_until().is_none());
@@ -270,9 +325,10 @@ impl OtpService {
     /// [`StoreError`].
     pub async fn status(&self, caller: &Caller, scope: &CodeScope) -> Result<LoginCodeStatus, StoreError> {
         let document_key = scope.document_key(caller);
-        let validity = CodeValidity::new(&self.platform, document_key);
+        let validity = CodeValidity::load(&self.platform, caller, scope).await?;
         let mut code_state: LoginCodeState = self.platform.vault.get(document_key).await?.unwrap_or_default();
         validity.void_lost_codes(&mut code_state)?;
+        validity.void_misdirected_codes(&mut code_state, &BTreeMap::new());
         Ok(code_state.status(&(self.platform.policy)().login_code_rules, self.platform.clock.now()))
     }
 

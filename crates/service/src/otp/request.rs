@@ -38,6 +38,9 @@ request! {
         pub recipient: Option<String> = scope_part().example("ann"),
         /// What the code is for. A code is valid only for the purpose it was issued for.
         pub purpose: Option<String> = scope_part().example("login"),
+        /// What the code approves, such as a payment's id, amount and payee. The code is valid only in a check with the
+        /// same text, and another text gets another code. Only a keyed hash is stored, and the template does not receive it.
+        pub binding: Option<String> = binding_text(),
         pub to: Option<String> = custom(Kind::of::<CodeAddresses>(), read_addresses),
         /// Channels to try in order; each is used only if the earlier ones failed. Defaults to the channels of the class
         /// `code`, starting with those that have an address in `to`. To verify an address, name only its channel.
@@ -70,6 +73,10 @@ pub fn scope_part<'a>() -> Rule<impl Reader<'a, String>> {
     rules::text(255).required()
 }
 
+pub fn binding_text<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::multiline_text(1_024)
+}
+
 impl CodeHolder {
     #[must_use]
     pub fn into_scope(self) -> Option<CodeScope> {
@@ -79,6 +86,7 @@ impl CodeHolder {
 
 pub(super) struct CodeRequest {
     pub scope: CodeScope,
+    pub binding: Option<String>,
     /// Channel groups in fallback order.
     channels: Vec<Vec<ChannelKind>>,
     /// The channels that have an address in `to`. The others use the stored recipient's.
@@ -93,7 +101,7 @@ impl CodeRequest {
     }
 
     fn validate(request: NewCode<'_>, node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
-        let NewCode { recipient, purpose, to, channels, template, data, reference, brand } = request;
+        let NewCode { recipient, purpose, binding, to, channels, template, data, reference, brand } = request;
         // In template data, `null` is a value like any other.
         let data_members = || data.into_iter().flat_map(RawJson::members);
         let data_has = |member_name: &str| data_members().any(|(name, _)| name == member_name);
@@ -118,7 +126,7 @@ impl CodeRequest {
             r#"{{"class":"{CODE_CLASS}","template":{template}{forwarded_members},"metadata":{{"purpose":{purpose}}},"to":{{"recipient":{recipient}{to}}},"data":{{"#
         );
         let addressed_channels = node.member("to").map(addressed_channels).unwrap_or_default();
-        Some(Self { scope, channels, addressed_channels, json_around_code: (json_before_code, data + "}}") })
+        Some(Self { scope, binding, channels, addressed_channels, json_around_code: (json_before_code, data + "}}") })
     }
 
     /// Returns the notification request as JSON, with zeros in place of the code.

@@ -1,52 +1,86 @@
-//! Hashes login codes, and voids those from before the live store went back, which may have been used since.
+//! Hashes login codes and voids two kinds: those that went to an address which has since left the profile, and those
+//! from before the live store went back, which may have been used since.
 //!
 //! A code's time says whether it is that old. If the clock was set back, a new code can have the time of an old one, so
 //! its hash then includes the loss.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use belfry_core::last_loss::LastLoss;
 use belfry_core::loss_gate::{GatedRead, Sending};
 use belfry_core::platform::Platform;
+use belfry_core::policy::removals::Removals;
 use belfry_core::ports::StoreError;
 use belfry_domain::login_code::LoginCodeState;
-use belfry_domain::{Key, UnixMs};
+use belfry_domain::{ChannelKind, Key, UnixMs};
+use belfry_request::caller::Caller;
 
-use super::CODE_CLASS;
+use super::{CODE_CLASS, CodeScope};
 
 pub(super) struct CodeValidity<'a> {
     platform: &'a Platform,
     document_key: Key,
     read: GatedRead<'a>,
     last_loss: Option<LastLoss>,
+    removals: Removals,
 }
 
 impl<'a> CodeValidity<'a> {
     /// Call this before reading the document.
-    pub fn new(platform: &'a Platform, document_key: Key) -> Self {
+    pub async fn load(platform: &'a Platform, caller: &Caller, scope: &CodeScope) -> Result<Self, StoreError> {
         let read = platform.loss_gate.begin_read();
-        Self { platform, document_key, read, last_loss: platform.loss_gate.last_loss() }
+        let last_loss = platform.loss_gate.last_loss();
+        let removals_key = Removals::key(&platform.secret, &caller.owner(), &scope.recipient);
+        let removals = platform.vault.get(removals_key).await.or_else(StoreError::absent_if_missing_key)?;
+        let document_key = scope.document_key(caller);
+        Ok(Self { platform, document_key, read, last_loss, removals: removals.unwrap_or_default() })
     }
 
-    fn mac(&self, digits: &str, loss: Option<LastLoss>) -> Key {
-        let label = loss.map_or_else(|| "code".to_owned(), |loss| format!("code after {}", loss.until.0));
-        let hash = self.platform.secret.hash(&[label.as_bytes(), self.document_key.as_bytes(), digits.as_bytes()]);
+    fn hash(&self, label: &str, text: &str) -> Key {
+        let hash = self.platform.secret.hash(&[label.as_bytes(), self.document_key.as_bytes(), text.as_bytes()]);
         Key::from_bytes(std::array::from_fn(|index| hash[index]))
     }
 
-    pub fn mac_of_new_code(&self, digits: &str, now: UnixMs) -> Key {
-        self.mac(digits, self.last_loss.filter(|loss| loss.may_affect(now)))
+    pub fn hash_of_binding(&self, text: &str) -> Key {
+        self.hash("code binding", text)
     }
 
-    pub fn mac_of_guess(&self, digits: &str, state: &LoginCodeState) -> Key {
-        let mac_with_loss = self.last_loss.map(|loss| self.mac(digits, Some(loss)));
-        mac_with_loss.filter(|mac| state.has_code(*mac)).unwrap_or_else(|| self.mac(digits, None))
+    fn mac(&self, digits: &str, binding: Option<Key>, loss: Option<LastLoss>) -> Key {
+        let bound = binding.map(|binding| format!(" for {binding}")).unwrap_or_default();
+        let after = loss.map(|loss| format!(" after {}", loss.until.0)).unwrap_or_default();
+        self.hash(&format!("code{bound}{after}"), digits)
+    }
+
+    pub fn mac_of_new_code(&self, digits: &str, binding: Option<Key>, now: UnixMs) -> Key {
+        self.mac(digits, binding, self.last_loss.filter(|loss| loss.may_affect(now)))
+    }
+
+    pub fn mac_of_guess(&self, digits: &str, binding: Option<Key>, state: &LoginCodeState) -> Key {
+        let mac_with_loss = self.last_loss.map(|loss| self.mac(digits, binding, Some(loss)));
+        mac_with_loss.filter(|mac| state.has_code(*mac)).unwrap_or_else(|| self.mac(digits, binding, None))
+    }
+
+    fn lifetime(&self) -> Duration {
+        let policy = (self.platform.policy)();
+        let class_expiry = policy.classes.get(CODE_CLASS).map(|class| class.expiry);
+        class_expiry.into_iter().fold(policy.login_code_rules.validity, Ord::min)
+    }
+
+    /// Voids each code if an address that it may have gone to has left the profile since it was issued. That includes
+    /// `next_addresses`, or a resend to one of them would deliver a code that its check refuses.
+    pub fn void_misdirected_codes(&self, state: &mut LoginCodeState, next_addresses: &BTreeMap<ChannelKind, String>) {
+        let lifetime = self.lifetime();
+        let hashes = Vec::from_iter(state.address_hashes().chain(next_addresses.values()).cloned());
+        state.void_codes(|code| {
+            hashes.iter().any(|hash| self.removals.block_reason(hash, code.expires_at.minus(lifetime)).is_some())
+        });
     }
 
     /// Fails until it is known whether the store has gone back. If Postgres takes too long to say, older codes are void.
     pub fn void_lost_codes(&self, state: &mut LoginCodeState) -> Result<(), StoreError> {
         self.read.verify()?;
-        let policy = (self.platform.policy)();
-        let class_expiry = policy.classes.get(CODE_CLASS).map(|class| class.expiry);
-        let lifetime = class_expiry.into_iter().fold(policy.login_code_rules.validity, Ord::min);
+        let lifetime = self.lifetime();
         let unverified = match self.platform.loss_gate.sending() {
             Sending::DueAfter(returned_at) => {
                 Some(LastLoss { until: UnixMs(i64::MAX), returned_at, detected_at: self.platform.clock.now() })
@@ -55,7 +89,9 @@ impl<'a> CodeValidity<'a> {
         };
         state.void_codes(|code| {
             let issued_at = code.expires_at.minus(lifetime);
-            let is_lost = |loss: LastLoss| loss.may_affect(issued_at) && code.mac != self.mac(&code.digits, Some(loss));
+            let is_lost = |loss: LastLoss| {
+                loss.may_affect(issued_at) && code.mac != self.mac(&code.digits, code.binding, Some(loss))
+            };
             self.last_loss.into_iter().chain(unverified).any(is_lost)
         });
         Ok(())
