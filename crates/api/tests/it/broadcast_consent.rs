@@ -113,8 +113,9 @@ async fn a_name_that_is_not_understood_holds_back_its_rows_in_a_table_and_in_jso
             let report = upload(&app, &path, content_type, &file).await.json();
             let questions =
                 report["consent"].as_array().into_iter().flatten().filter(|value| value["undecided"] == true);
-            assert_eq!(report["broadcast"]["rows"], expected_rows, "{file}: {report}");
-            assert_eq!(questions.count(), 2 - expected_rows, "{file}: {report}");
+            let preview = broadcast_action(&app, &path, "preview").await.json();
+            assert_eq!(preview["sendable"].as_u64().unwrap_or(0), expected_rows, "{file}: {report}");
+            assert_eq!(questions.count() as u64, 2 - expected_rows, "{file}: {report}");
         }
     }
 }

@@ -153,7 +153,9 @@ impl ColumnKind {
             Some(Self { format: Format::OptIn, ..status })
         } else if (is_certain || has_hint(&key) && (!words.has(FACTS) || key.ends_with("state"))) && !words.is_detail()
         {
-            Some(Self { is_certain, format: flag_format.unwrap_or(Format::Status), ..status })
+            // A subscription may be a paid plan.
+            let format = if is_certain || key.contains("subscription") { Format::Status } else { Format::UnclearFlag };
+            Some(Self { is_certain, format: flag_format.unwrap_or(format), ..status })
         } else if STATUS_NAMES.contains(&key.as_str()) {
             Some(status)
         } else {
@@ -223,14 +225,16 @@ impl NameWords {
         let names_messages = self.has(MESSAGES) || self.has(MARKETING);
         // Plain `mail` may be on paper, so it is no known word.
         let may_name_messages = names_messages
-            || self.contains("mail")
-            || self.contains("mails")
+            || self.0.iter().any(|word| word.trim_end_matches('s').ends_with("mail"))
             || (is_wish && (self.has(CONTACT) || has_hint(&self.0.concat())));
         // `OK to text` is a wish, while `Consent text` is a detail.
         let is_verb = matches!(&self.0[..], [.., before, last] if last == "text" && is_wish && !has_hint(before));
         let is_fact = self.has(FACTS) || matches!(&self.0[..], [first, _] if first == "has");
-        if !may_name_messages || (is_fact && !is_wish) || (self.is_detail() && !is_verb) {
+        if !may_name_messages || (is_fact && !is_wish) {
             return None;
+        } else if self.is_detail() && !is_verb {
+            // A form's question can end in any word.
+            return (self.0.len() > 4).then_some(Format::UnclearFlag);
         }
         let known_words = [MESSAGES, MARKETING, CONTACT, PERMISSIONS, REFUSALS, FILLERS];
         // `Not contacted` has only known words, but states a fact.

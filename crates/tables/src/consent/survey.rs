@@ -288,8 +288,8 @@ impl ColumnCounts {
     const fn resolve(&self, consent: Consent, is_cross: bool) -> Consent {
         match consent {
             _ if is_cross && self.has_ticks => Consent::Unknown,
+            Consent::Unanswered if !self.facts.is_certain => Consent::Neutral,
             _ if self.facts.is_about_consent => consent,
-            Consent::Unanswered => Consent::Neutral,
             // Beside `shipped`, `cancelled` describes an order.
             Consent::Unknown if self.has_business_status => Consent::Neutral,
             _ => consent,
