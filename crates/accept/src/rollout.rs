@@ -7,12 +7,15 @@ use belfry_domain::ChannelKind;
 use belfry_domain::notification::{ChannelSkipReason, Notification};
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::RawJson;
+use belfry_sandbox::Requester;
 use belfry_templates::RenderRules;
 use belfry_templates::inputs::RenderInputs;
 use belfry_templates::push::PushFormat;
 
 use super::Candidate;
+use super::address_slot::AddressSlot;
 use super::channels::is_missing_address;
+use super::content_check::ContentCheck;
 use super::submission::Refusal;
 
 /// Returns the newest rules that every running node knows, because any of them may render the message. Version
@@ -20,6 +23,8 @@ use super::submission::Refusal;
 pub(super) fn render_rules(format: &FormatGate) -> RenderRules {
     if !format.all_nodes_support(StoreFormat::V0_3) {
         RenderRules::V1
+    } else if format.is_known_to_allow(StoreFormat::V0_7) {
+        RenderRules::V5
     } else if format.is_known_to_allow(StoreFormat::V0_5) {
         RenderRules::V4
     } else if format.is_known_to_allow(StoreFormat::V0_4) {
@@ -27,6 +32,56 @@ pub(super) fn render_rules(format: &FormatGate) -> RenderRules {
     } else {
         RenderRules::V2
     }
+}
+
+/// Whether a message would differ under [`RenderRules::V5`], because it tests or compares an attribute. Only such a
+/// message raises the store's format for those rules.
+///
+/// # Errors
+/// If a render timed out, so that the answer is unknown.
+pub(super) async fn depends_on_attribute_rules(
+    renderer: &dyn ContentCheck,
+    requester: Requester<'_>,
+    inputs: &RenderInputs,
+    slots: &[AddressSlot],
+) -> Result<bool, Vec<FieldProblem>> {
+    let reads_attributes =
+        inputs.source.template_ref().is_some_and(|template| renderer.people_used(template).attributes);
+    if !reads_attributes || !inputs.people.as_ref().is_some_and(|people| people.has_attributes()) {
+        return Ok(false);
+    }
+    // A webhook's body has no attributes, and differs for another reason.
+    let slots = Vec::from_iter(slots.iter().filter(|slot| slot.channel != ChannelKind::Webhook).cloned());
+    let mut inputs = inputs.clone();
+    let mut hashes = Vec::new();
+    for rules in [RenderRules::V4, RenderRules::V5] {
+        inputs.source.set_template_rules(rules);
+        match renderer.render_and_hash(requester, &inputs, &slots, &mut |_, _| {}).await {
+            Err(problems) if problems.iter().any(|problem| problem.timed_out) => return Err(problems),
+            rendered => hashes.push(rendered.ok()),
+        }
+    }
+    Ok(hashes[0] != hashes[1])
+}
+
+/// Refuses the candidates that [depend on attribute rules](depends_on_attribute_rules) while version 0.6 may run.
+pub(super) async fn require_format_for_attributes(
+    format: &FormatGate,
+    candidates: &mut [Candidate],
+) -> Result<(), StoreError> {
+    if format.is_known_to_allow(StoreFormat::V0_7) {
+        return Ok(());
+    }
+    for candidate in candidates {
+        if matches!(&candidate.plan, Ok(Some(planned)) if RenderInputs::json_has_rules_v5(&planned.inputs))
+            && let Err(blocker) = format.raise(StoreFormat::V0_7).await?
+        {
+            let detail = format!("tests an attribute that version 0.6 would read wrongly: {}", blocker.message());
+            let errors = vec![FieldProblem::new("/template", detail)];
+            candidate.plan = Err(Refusal { too_old: false, transient: true, errors });
+        }
+    }
+    Ok(())
 }
 
 /// Refuses the candidates that have frozen people while version 0.2, which would send them without, may run.

@@ -7,10 +7,11 @@ use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
 use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
+use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::json_variants::stored_inputs;
-use crate::test_app::TestApp;
+use crate::test_app::{TestApp, TestAppOptions};
 
 pub struct OngoingRollout;
 
@@ -36,7 +37,7 @@ async fn messages_keep_the_first_rendering_rules_until_the_older_nodes_are_gone(
         Value::Null
     );
     drop(monitor);
-    assert_eq!(stored_inputs(&app, &app.send("after", &request).await).await["source"]["template"]["rules"], "v4");
+    assert_eq!(stored_inputs(&app, &app.send("after", &request).await).await["source"]["template"]["rules"], "v5");
 }
 
 #[tokio::test]
@@ -52,4 +53,20 @@ async fn only_a_write_raises_the_format_and_not_beside_an_older_node() {
     assert_eq!(alone.allows(StoreFormat::V0_3).await, Ok(false));
     assert_eq!(alone.raise(StoreFormat::V0_3).await, Ok(Ok(())));
     assert_eq!(beside_older_node.allows(StoreFormat::V0_3).await, Ok(true));
+}
+
+#[tokio::test]
+async fn a_code_with_a_binding_is_refused_while_version_0_6_must_be_able_to_read_the_store() {
+    let app = TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await;
+    StoreFormat::V0_5.write(&*app.store).await.unwrap();
+    let request_code = async |key: &str, binding: Option<&str>| {
+        let body =
+            json!({"recipient": "ann", "purpose": "pay", "to": {"email": "ann@example.com"}, "binding": binding});
+        app.request(Method::POST, "/v1/codes").idempotency_key(key).json(&body).send().await
+    };
+    let refused = request_code("bound", Some("5 EUR")).await;
+    assert!(refused.status == 409 && refused.text.contains("`binding` cannot be used yet"), "{}", refused.text);
+    assert_eq!(request_code("unbound", None).await.status, 202);
+    StoreFormat::V0_7.write(&*app.store).await.unwrap();
+    assert_eq!(request_code("bound", Some("5 EUR")).await.status, 202);
 }
