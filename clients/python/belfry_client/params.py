@@ -97,6 +97,7 @@ class _ProfileFields(TypedDict, total=False):
     phone: str | None
     locale: str | None
     time_zone: str | None
+    sequence: int | None
 
 
 class Profile(_ProfileFields, total=False):
@@ -183,6 +184,7 @@ class NewTrigger(TypedDict, total=False):
 class NewCode(TypedDict, total=False):
     recipient: Required[str]
     purpose: Required[str]
+    binding: str | None
     to: CodeAddresses | None
     channels: Sequence[Literal["email", "sms", "push", "whatsapp"]] | None
     template: str | None

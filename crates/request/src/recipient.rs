@@ -80,6 +80,9 @@ request! {
         /// Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
         /// Numbers and booleans are stored and returned as text.
         pub attributes: Option<BTreeMap<String, String>> = custom(Kind::ScalarMap, read_attributes),
+        /// Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A field that was set or
+        /// removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
+        pub sequence: Option<i64> = integer(),
     }
 
     /// A push device: a `token` or, for `web_push`, the `subscription` object from the browser.

@@ -1,5 +1,7 @@
 //! Merges changes into one profile, or into many.
 
+use std::collections::BTreeSet;
+
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
@@ -76,6 +78,9 @@ async fn plan(api: &Api, owner: &Owner, people: Vec<(String, InlineRecipient)>) 
         .call_store("recipient", api.directory.recipients.plan_merges(owner, people, None))
         .await?
         .map_err(Problem::invalid)?;
+    if merges.iter().any(|merge| merge.write.has_sequence()) {
+        api.require_format(StoreFormat::V0_7, "sequence").await?;
+    }
     if let Some(field) = new_field {
         api.require_format(StoreFormat::V0_3, field).await?;
     }
@@ -204,8 +209,12 @@ pub async fn merge_many(
         }
         Some(import)
     };
-    let Import { people, devices, preferences } = body.parse(validate)?;
+    let Import { people, mut devices, preferences } = body.parse(validate)?;
     let merges = plan(&api, &owner, people).await?;
+    let has_devices = !devices.is_empty();
+    let deleted =
+        BTreeSet::from_iter(merges.iter().filter(|merge| merge.precedes_deletion).map(|merge| &merge.write.id));
+    devices.retain(|(id, _)| !deleted.contains(id));
     if let Some(field) = preferences.iter().find_map(|(_, change)| change.new_field()) {
         api.require_format(StoreFormat::V0_3, field).await?;
     }
@@ -216,7 +225,7 @@ pub async fn merge_many(
     // Opt-outs come first, so that an interrupted request makes nobody reachable who has opted out.
     import_preferences(&api, &owner, &auth.key.id, &preferences).await?;
     write(&api, &owner, &merges).await?;
-    let devices = if devices.is_empty() { None } else { Some(import_devices(&api, &owner, devices).await?) };
+    let devices = if has_devices { Some(import_devices(&api, &owner, devices).await?) } else { None };
     let created = merges.iter().filter(|merge| merge.write.is_new).count();
     let updated = merges.iter().filter(|merge| merge.is_change && !merge.write.is_new).count();
     Ok(Json(MergedRecipients { created, updated, unchanged: merges.len() - created - updated, devices }))

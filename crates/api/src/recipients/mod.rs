@@ -206,7 +206,8 @@ const fn upsert_status(is_new: bool) -> StatusCode {
 
 /// Create or update a recipient
 ///
-/// Replaces the stored profile; the recipient's devices are unchanged. Idempotent.
+/// Replaces the stored profile, except the fields that a higher `sequence` has set. The recipient's devices are
+/// unchanged. Idempotent.
 #[utoipa::path(
     put,
     path = "/v1/recipients/{id}",
@@ -229,11 +230,15 @@ pub async fn put(
 ) -> Result<(StatusCode, Json<RecipientView>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let fields = read_patch(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
+    if fields.sequence.is_some() {
+        api.require_format(StoreFormat::V0_7, "sequence").await?;
+    }
     if let Some(field) = fields.identity_field() {
         api.require_format(StoreFormat::V0_3, field).await?;
     }
     let owner = auth.caller.owner();
     let saved = api.call_store("put_profile", api.directory.recipients.replace_profile(&owner, &id, &fields)).await?;
+    let saved = saved.map_err(Problem::invalid)?;
     Ok((upsert_status(saved.is_new), Json(RecipientView::new(&api, &owner, id, &saved.value))))
 }
 

@@ -45,6 +45,7 @@ mod pauses;
 mod phone_numbers;
 mod preference_switches;
 mod preferences;
+mod profile_sequences;
 mod profiles;
 mod promotions;
 mod rate_limits;

@@ -20,6 +20,9 @@ const MAX_ADDRESSES: usize = 16;
 pub struct Removals {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_at: Option<UnixMs>,
+    /// The highest `sequence` that a deleted profile had. Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted_sequence: Option<i64>,
     /// By the address's keyed hash.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     addresses: BTreeMap<String, UnixMs>,

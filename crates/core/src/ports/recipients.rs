@@ -48,6 +48,9 @@ pub struct Profile {
     /// When each field was last written, so that a delayed write cannot replace a newer value.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub written_at: BTreeMap<String, UnixMs>,
+    /// The highest `sequence` with which each field was set or removed. Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sequences: BTreeMap<String, i64>,
 }
 
 /// A compare-and-swap of one profile. An absent profile equals the default one.

@@ -68,6 +68,7 @@ impl RecipientService {
     pub async fn remove_recipient(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
         match self.store.get_recipient(owner, id).await {
             Ok(Some(Recipient { profile, .. })) => {
+                self.note_deleted_sequence(owner, id, &profile).await?;
                 let change = ProfileSwap { recipient: id.to_owned(), expected: profile, new: Profile::default() };
                 self.preferences.carry_over_unsubscribes(owner, &[change]).await?;
             }

@@ -1,29 +1,41 @@
-//! Merge patches of profiles (RFC 7396). For each field the latest write wins, in whatever order writes arrive.
+//! Merge patches of profiles (RFC 7396). For each field the latest write wins, in whatever order writes arrive. Between
+//! two writes that have a `sequence`, the one with the higher is the later.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use belfry_core::person::Identity;
-use belfry_core::ports::recipients::Profile;
+use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile};
 use belfry_domain::UnixMs;
 use belfry_request::address;
 use belfry_request::json::Node;
-use belfry_request::object::members_with_nulls;
+use belfry_request::object::{RequestObject as _, members_with_nulls};
+use belfry_request::recipient::ProfileRequest;
 use serde::{Deserialize, Serialize};
 
 /// In [`Profile::written_at`], the last replacement of the whole profile.
 pub(super) const ALL_FIELDS: &str = "*";
 /// In [`Profile::written_at`], the last removal of an attribute. Removed attributes keep no entries of their own.
+/// In [`Profile::sequences`], the last removal of all attributes, or of one that no longer has an entry.
 const ATTRIBUTES: &str = "attributes";
 const ATTRIBUTE_PREFIX: &str = "attributes/";
+/// In [`Profile::sequences`], the highest sequence of a deleted profile with the same id.
+pub(super) const DELETED: &str = "deleted";
+const SEQUENCE: &str = "sequence";
 
-/// Valid values by field, such as `email` or `attributes/plan`. `None` removes the field.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProfilePatch(BTreeMap<String, Option<String>>);
+pub struct ProfilePatch {
+    /// Valid values by field, such as `email` or `attributes/plan`. `None` removes the field.
+    #[serde(flatten)]
+    fields: BTreeMap<String, Option<String>>,
+    /// Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<i64>,
+}
 
 impl fmt::Debug for ProfilePatch {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_set().entries(self.0.keys()).finish()
+        out.debug_set().entries(self.fields.keys()).finish()
     }
 }
 
@@ -36,59 +48,95 @@ impl ProfilePatch {
             if name == ATTRIBUTES && !value.is_null() {
                 let attributes = members_with_nulls(value).iter();
                 fields.extend(attributes.map(|(name, value)| (format!("{ATTRIBUTE_PREFIX}{name}"), text(value))));
-            } else if !matches!(name.as_ref(), "id" | "devices" | "preferences") {
+            } else if !matches!(name.as_ref(), "id" | "devices" | "preferences" | SEQUENCE) {
                 fields.insert(name.to_string(), text(value));
             }
         }
-        Self(fields)
+        Self { fields, sequence: node.member(SEQUENCE).and_then(|sequence| sequence.raw.parse().ok()) }
     }
 
     pub fn removing<'a>(fields: impl IntoIterator<Item = &'a str>) -> Self {
-        Self(fields.into_iter().map(|field| (field.to_owned(), None)).collect())
+        Self { fields: fields.into_iter().map(|field| (field.to_owned(), None)).collect(), sequence: None }
+    }
+
+    /// Returns the patch that also removes every field that this one omits.
+    pub(super) fn as_replacement(&self) -> Self {
+        let mut replacement = Self::removing(ProfileRequest::field_names().iter().copied());
+        replacement.fields.remove(SEQUENCE);
+        replacement.fields.extend(self.fields.clone());
+        Self { sequence: self.sequence, ..replacement }
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.fields.is_empty()
     }
 
     pub(super) fn email(&self) -> Option<&str> {
-        self.0.get("email")?.as_deref()
+        self.fields.get("email")?.as_deref()
     }
 
     /// Returns a field that the patch sets and version 0.2 lacks.
     #[must_use]
     pub fn identity_field(&self) -> Option<&'static str> {
-        ["name", "avatar_url"].into_iter().find(|field| self.0.get(*field).is_some_and(Option::is_some))
+        ["name", "avatar_url"].into_iter().find(|field| self.fields.get(*field).is_some_and(Option::is_some))
     }
 
     pub(super) fn touches_identity(&self) -> bool {
-        self.0.contains_key("name") || self.0.contains_key("avatar_url")
+        self.fields.contains_key("name") || self.fields.contains_key("avatar_url")
     }
 
-    /// Adds a later patch of the same profile.
+    /// Adds a later patch of the same profile, with the same sequence.
     pub(super) fn extend(&mut self, later: Self) {
-        if later.0.contains_key(ATTRIBUTES) {
-            self.0.retain(|field, _| !field.starts_with(ATTRIBUTE_PREFIX));
+        if later.fields.contains_key(ATTRIBUTES) {
+            self.fields.retain(|field, _| !field.starts_with(ATTRIBUTE_PREFIX));
         }
-        self.0.extend(later.0);
+        self.fields.extend(later.fields);
     }
 
-    /// Changes the fields that were last written before `at`.
+    /// Whether the patch is no newer than a profile that was deleted. A repeat of its last write is not.
+    pub(super) fn precedes_deletion(&self, profile: &Profile) -> bool {
+        self.sequence.is_some() && self.sequence <= profile.sequences.get(DELETED).copied()
+    }
+
+    /// Changes the fields that were last written before `at`, or with a lower sequence.
     pub fn apply(&self, profile: &mut Profile, identity: &mut Identity, at: UnixMs) {
-        let written_at = profile.written_at.clone();
-        let is_newer = |field: &str| written_at.get(field).is_some_and(|written| *written >= at);
-        for (field, value) in &self.0 {
-            let attribute = field.strip_prefix(ATTRIBUTE_PREFIX);
-            if is_newer(ALL_FIELDS) || is_newer(field) || attribute.is_some() && is_newer(ATTRIBUTES) {
+        self.apply_after(&profile.written_at.clone(), profile, identity, at);
+    }
+
+    /// Like [`Self::apply`], for one of several patches that share `at`. `written_at` is from before the first.
+    pub(super) fn apply_after(
+        &self,
+        written_at: &BTreeMap<String, UnixMs>,
+        profile: &mut Profile,
+        identity: &mut Identity,
+        at: UnixMs,
+    ) {
+        if self.precedes_deletion(profile) {
+            return;
+        }
+        let sequences = profile.sequences.clone();
+        let is_outdated = |field: &str| match self.sequence.zip(latest_of(&sequences, field)) {
+            Some((own, stored)) if own != stored => own < stored,
+            _ => latest_of(written_at, field) >= Some(at),
+        };
+        for (field, value) in &self.fields {
+            if let Some(own) = self.sequence.filter(|own| Some(*own) > latest_of(&sequences, field)) {
+                profile.sequences.insert(field.clone(), own);
+            }
+            if is_outdated(field) {
                 continue;
             }
+            let attribute = field.strip_prefix(ATTRIBUTE_PREFIX);
             let written_field = if attribute.is_some() && value.is_none() { ATTRIBUTES } else { field };
-            profile.written_at.insert(written_field.to_owned(), at);
+            let time = profile.written_at.entry(written_field.to_owned()).or_insert(at);
+            *time = at.max(*time);
             match (field.as_str(), attribute, value.clone()) {
                 (_, Some(name), Some(value)) => drop(profile.attributes.insert(name.to_owned(), value)),
                 (_, Some(name), None) => drop(profile.attributes.remove(name)),
-                (ATTRIBUTES, ..) => profile.attributes.retain(|name, _| is_newer(&format!("{ATTRIBUTE_PREFIX}{name}"))),
+                (ATTRIBUTES, ..) => {
+                    profile.attributes.retain(|name, _| is_outdated(&format!("{ATTRIBUTE_PREFIX}{name}")))
+                }
                 ("name", _, value) => identity.name = value,
                 ("avatar_url", _, value) => identity.avatar_url = value,
                 ("email", _, value) => profile.email = value.and_then(|text| address::parse_stored_mailbox(&text).ok()),
@@ -101,5 +149,24 @@ impl ProfilePatch {
         profile.written_at.retain(|field, _| {
             field.strip_prefix(ATTRIBUTE_PREFIX).is_none_or(|name| profile.attributes.contains_key(name))
         });
+        limit_attribute_sequences(profile);
+    }
+}
+
+/// Returns the highest entry that covers a field.
+fn latest_of<T: Copy + Ord>(entries: &BTreeMap<String, T>, field: &str) -> Option<T> {
+    let group = field.starts_with(ATTRIBUTE_PREFIX).then_some(ATTRIBUTES);
+    [ALL_FIELDS, field].into_iter().chain(group).filter_map(|key| entries.get(key).copied()).max()
+}
+
+/// Keeps the entries of at most [`MAX_ATTRIBUTES`] removed attributes. The older ones count as a removal of all.
+fn limit_attribute_sequences(Profile { sequences, attributes, .. }: &mut Profile) {
+    let is_removed =
+        |field: &str| field.strip_prefix(ATTRIBUTE_PREFIX).is_some_and(|name| !attributes.contains_key(name));
+    let mut removed = Vec::from_iter(sequences.iter().filter(|(field, _)| is_removed(field)).map(|(_, own)| *own));
+    removed.sort_unstable();
+    if let Some(covered) = removed.into_iter().nth_back(MAX_ATTRIBUTES).max(sequences.get(ATTRIBUTES).copied()) {
+        sequences.retain(|field, own| *own > covered || !field.starts_with(ATTRIBUTE_PREFIX));
+        sequences.insert(ATTRIBUTES.to_owned(), covered);
     }
 }

@@ -15,7 +15,7 @@ use belfry_request::fields::FieldProblem;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
-use super::patch::{ALL_FIELDS, ProfilePatch};
+use super::patch::{ALL_FIELDS, DELETED, ProfilePatch};
 use super::request::InlineRecipient;
 use super::{RecipientService, Upserted};
 
@@ -27,9 +27,43 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 pub struct ProfileWrite {
     pub id: String,
     patch: ProfilePatch,
+    /// The request's further patches of this person, if their sequences differ. Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    later_patches: Vec<ProfilePatch>,
     at: UnixMs,
     /// Whether the recipient did not exist. One who did and has been deleted since is not created again.
     pub is_new: bool,
+}
+
+impl ProfileWrite {
+    fn patches(&self) -> impl Iterator<Item = &ProfilePatch> {
+        [&self.patch].into_iter().chain(&self.later_patches)
+    }
+
+    #[must_use]
+    pub fn has_sequence(&self) -> bool {
+        self.patches().any(|patch| patch.sequence.is_some())
+    }
+
+    fn precedes_deletion(&self, profile: &Profile) -> bool {
+        self.patches().all(|patch| patch.precedes_deletion(profile))
+    }
+
+    /// Starts a write, whose time and `is_new` are set once the profile is read.
+    fn new(id: String, patch: ProfilePatch) -> Self {
+        Self { id, patch, later_patches: Vec::new(), at: UnixMs(0), is_new: false }
+    }
+
+    fn add_patch(&mut self, patch: ProfilePatch) {
+        let last = self.later_patches.last_mut().unwrap_or(&mut self.patch);
+        if last.is_empty() {
+            *last = patch;
+        } else if last.sequence == patch.sequence || patch.is_empty() {
+            last.extend(patch);
+        } else {
+            self.later_patches.push(patch);
+        }
+    }
 }
 
 pub struct PlannedMerge {
@@ -37,8 +71,16 @@ pub struct PlannedMerge {
     pub is_change: bool,
     /// Whether the write should be applied even without a change, so that an older write that is still pending yields to it.
     pub renews_times: bool,
+    /// Whether the write is older than a deletion of the recipient, and so does nothing.
+    pub precedes_deletion: bool,
     /// The recipient after the merge.
     pub merged: Recipient,
+}
+
+struct MergeBase {
+    stored: Option<Recipient>,
+    /// The stored or empty profile, with the sequence of a deleted one.
+    base: Profile,
 }
 
 /// The merges of one request, or why it is refused.
@@ -46,16 +88,38 @@ pub type MergePlan = std::result::Result<Vec<PlannedMerge>, Vec<FieldProblem>>;
 
 impl RecipientService {
     /// Creates or replaces a profile.
-    pub async fn replace_profile(&self, owner: &Owner, id: &str, fields: &ProfilePatch) -> Result<Upserted<Recipient>> {
-        let stored = self.read_for_write(owner, &[id.to_owned()]).await?.pop().flatten();
+    pub async fn replace_profile(
+        &self,
+        owner: &Owner,
+        id: &str,
+        fields: &ProfilePatch,
+    ) -> Result<std::result::Result<Upserted<Recipient>, Vec<FieldProblem>>> {
+        if fields.sequence.is_none() {
+            let stored = self.read_for_write(owner, &[id.to_owned()]).await?.pop().flatten();
+            if stored.as_ref().is_none_or(|stored| stored.profile.sequences.is_empty()) {
+                return self.overwrite_profile(owner, id, fields, stored).await.map(Ok);
+            }
+        }
+        // A merge keeps the sequences, and the fields that have higher ones.
+        let person = InlineRecipient { id: id.to_owned(), patch: fields.as_replacement() };
+        let plan = self.merge_profiles(owner, vec![(String::new(), person)]).await?;
+        Ok(plan.map(|mut merges| {
+            let PlannedMerge { write, merged, .. } = merges.remove(0);
+            Upserted { value: merged, is_new: write.is_new }
+        }))
+    }
+
+    async fn overwrite_profile(
+        &self,
+        owner: &Owner,
+        id: &str,
+        fields: &ProfilePatch,
+        stored: Option<Recipient>,
+    ) -> Result<Upserted<Recipient>> {
         let is_new = stored.is_none();
         let stored = stored.unwrap_or_default();
-        let write = ProfileWrite {
-            id: id.to_owned(),
-            patch: fields.clone(),
-            at: self.next_write_time(&stored.profile),
-            is_new,
-        };
+        let at = self.next_write_time(&stored.profile);
+        let write = ProfileWrite { at, is_new, ..ProfileWrite::new(id.to_owned(), fields.clone()) };
         let mut profile = self.merge(owner, &write, Profile::default())?;
         let keeps_times = self.platform.format.allows(StoreFormat::V0_3).await?;
         profile.written_at = keeps_times.then(|| (ALL_FIELDS.to_owned(), write.at)).into_iter().collect();
@@ -73,30 +137,36 @@ impl RecipientService {
         people: Vec<(String, InlineRecipient)>,
         as_of: Option<UnixMs>,
     ) -> Result<MergePlan> {
-        let mut by_id: BTreeMap<String, (String, ProfilePatch)> = BTreeMap::new();
+        let mut by_id: BTreeMap<String, (String, ProfileWrite)> = BTreeMap::new();
         for (pointer, InlineRecipient { id, patch }) in people {
-            by_id.entry(id).or_insert_with(|| (pointer, ProfilePatch::default())).1.extend(patch);
+            let empty_write = || (pointer, ProfileWrite::new(id.clone(), ProfilePatch::default()));
+            by_id.entry(id.clone()).or_insert_with(empty_write).1.add_patch(patch);
         }
-        let recipients = self.read_for_write(owner, &Vec::from_iter(by_id.keys().cloned())).await?;
+        let (pointers, writes): (Vec<_>, Vec<_>) = by_id.into_values().unzip();
+        let bases = self.read_for_merge(owner, &writes).await?;
         let mut merges = Vec::new();
         let mut problems = Vec::new();
-        for ((id, (pointer, patch)), stored) in by_id.into_iter().zip(recipients) {
-            let is_new = stored.is_none();
+        for ((pointer, mut write), MergeBase { stored, base }) in pointers.into_iter().zip(writes).zip(bases) {
+            let precedes_deletion = write.precedes_deletion(&base);
+            write.is_new = stored.is_none() && !precedes_deletion;
+            write.at = as_of.unwrap_or_else(|| self.next_write_time(&base));
             let Recipient { profile: old, devices } = stored.unwrap_or_default();
-            let write = ProfileWrite { id, patch, at: as_of.unwrap_or_else(|| self.next_write_time(&old)), is_new };
-            let profile = self.merge(owner, &write, old.clone())?;
+            let profile = self.merge(owner, &write, base)?;
             if profile.attributes.len() > MAX_ATTRIBUTES {
                 let count = profile.attributes.len();
                 let detail = format!("must have at most {MAX_ATTRIBUTES} members with the stored ones, got {count}");
                 problems.push(FieldProblem::new(format!("{pointer}/attributes"), detail));
             }
-            let renews_times = !is_new
+            let is_renewal_due = !write.is_new
                 && profile.written_at.iter().any(|(field, at)| {
                     let previous = old.written_at.get(field).max(old.written_at.get(ALL_FIELDS));
                     previous.is_none_or(|previous| *at >= previous.plus(RENEWAL_INTERVAL))
                 });
-            let is_change = profile != Profile { written_at: profile.written_at.clone(), ..old };
-            merges.push(PlannedMerge { write, is_change, renews_times, merged: Recipient { profile, devices } });
+            let renews_times = !precedes_deletion && (is_renewal_due || profile.sequences != old.sequences);
+            let is_change = profile
+                != Profile { written_at: profile.written_at.clone(), sequences: profile.sequences.clone(), ..old };
+            let merged = Recipient { profile, devices };
+            merges.push(PlannedMerge { write, is_change, renews_times, precedes_deletion, merged });
         }
         Ok(if problems.is_empty() { Ok(merges) } else { Err(problems) })
     }
@@ -105,15 +175,15 @@ impl RecipientService {
     pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>) -> Result<()> {
         let keeps_times = self.platform.format.allows(StoreFormat::V0_3).await?;
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let ids: Vec<String> = writes.iter().map(|write| write.id.clone()).collect();
+            let bases = self.read_for_merge(owner, &writes).await?;
             let mut attempted = Vec::new();
             let mut swaps = Vec::new();
-            for (write, stored) in writes.into_iter().zip(self.read_for_write(owner, &ids).await?) {
-                if stored.is_none() && !write.is_new {
+            for (write, MergeBase { stored, base }) in writes.into_iter().zip(bases) {
+                if stored.is_none() && !write.is_new || write.precedes_deletion(&base) {
                     continue;
                 }
                 let expected = stored.unwrap_or_default().profile;
-                let mut new = self.merge(owner, &write, expected.clone())?;
+                let mut new = self.merge(owner, &write, base)?;
                 if !keeps_times {
                     new.written_at.clone_from(&expected.written_at);
                 }
@@ -160,6 +230,24 @@ impl RecipientService {
         Ok(recipients)
     }
 
+    /// Returns one result per write, in order. Only a profile's first write with a sequence looks for a deleted one's.
+    async fn read_for_merge(&self, owner: &Owner, writes: &[ProfileWrite]) -> Result<Vec<MergeBase>> {
+        let ids = Vec::from_iter(writes.iter().map(|write| write.id.clone()));
+        let to_base = |stored: Option<Recipient>| MergeBase {
+            base: stored.as_ref().map(|stored| stored.profile.clone()).unwrap_or_default(),
+            stored,
+        };
+        let mut bases = Vec::from_iter(self.read_for_write(owner, &ids).await?.into_iter().map(to_base));
+        let (first_ids, first_profiles): (Vec<_>, Vec<_>) = (writes.iter().zip(&mut bases))
+            .filter(|(write, read)| write.has_sequence() && read.base.sequences.is_empty())
+            .map(|(write, read)| (&write.id, &mut read.base))
+            .unzip();
+        for (profile, removals) in first_profiles.into_iter().zip(self.read_removals(owner, &first_ids).await?) {
+            profile.sequences.extend(removals.deleted_sequence.map(|sequence| (DELETED.to_owned(), sequence)));
+        }
+        Ok(bases)
+    }
+
     /// Returns a time after every write of the profile, even if another node's clock is ahead.
     fn next_write_time(&self, profile: &Profile) -> UnixMs {
         profile.written_at.values().map(|at| UnixMs(at.0 + 1)).fold(self.platform.clock.now(), UnixMs::max)
@@ -167,14 +255,18 @@ impl RecipientService {
 
     fn merge(&self, owner: &Owner, write: &ProfileWrite, mut profile: Profile) -> Result<Profile> {
         let vault = &self.platform.vault;
-        if !write.patch.touches_identity() {
-            write.patch.apply(&mut profile, &mut Identity::default(), write.at);
+        let written_at = profile.written_at.clone();
+        let apply = |profile: &mut Profile, identity: &mut Identity| {
+            write.patches().for_each(|patch| patch.apply_after(&written_at, profile, identity, write.at));
+        };
+        if !write.patches().any(ProfilePatch::touches_identity) {
+            apply(&mut profile, &mut Identity::default());
             return Ok(profile);
         }
         let old =
             vault.open_identity(owner, &write.id, &profile).map(Some).or_else(StoreError::absent_if_missing_key)?;
         let mut identity = old.clone().unwrap_or_default();
-        write.patch.apply(&mut profile, &mut identity, write.at);
+        apply(&mut profile, &mut identity);
         if old.as_ref() != Some(&identity) {
             profile.identity = vault.seal_identity(owner, &write.id, &identity);
         }

@@ -8,6 +8,7 @@ use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::recipients::{Profile, ProfileSwap};
 use belfry_core::records::Result;
+use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::{address, phone};
@@ -33,6 +34,31 @@ impl RecipientService {
         self.platform.vault.replace(self.removals_key(owner, id), mark).await
     }
 
+    /// Keeps the highest sequence of a profile that is about to be deleted, after [`Self::note_deletion`].
+    pub(super) async fn note_deleted_sequence(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<()> {
+        let Some(highest) = profile.sequences.values().copied().max() else { return Ok(()) };
+        let note = |stored: &mut Option<Removals>| {
+            let removals = stored.get_or_insert_default();
+            removals.deleted_at.get_or_insert(self.platform.clock.now());
+            removals.deleted_sequence = removals.deleted_sequence.max(Some(highest));
+        };
+        self.platform.vault.replace(self.removals_key(owner, id), note).await?;
+        store_deadline::renew();
+        Ok(())
+    }
+
+    /// Returns one document per id, in order. That of a recipient who has none is empty.
+    pub(super) async fn read_removals(&self, owner: &Owner, ids: &[&String]) -> Result<Vec<Removals>> {
+        let mut documents = Vec::new();
+        for batch in ids.chunks(MAX_BATCH_ITEMS) {
+            let keys = batch.iter().map(|id| Removals::key(&self.platform.secret, owner, id)).collect();
+            for read in self.platform.vault.get_each::<Removals>(keys).await {
+                documents.push(read.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default());
+            }
+        }
+        Ok(documents)
+    }
+
     /// Returns those of `ids` that were deleted after `at`, even if they are in use again.
     pub async fn find_deleted_since(
         &self,
@@ -40,16 +66,9 @@ impl RecipientService {
         ids: &BTreeSet<String>,
         at: UnixMs,
     ) -> Result<BTreeSet<String>> {
-        let mut deleted = BTreeSet::new();
-        for batch in Vec::from_iter(ids).chunks(MAX_BATCH_ITEMS) {
-            let keys = batch.iter().map(|id| Removals::key(&self.platform.secret, owner, id)).collect();
-            for (id, read) in batch.iter().zip(self.platform.vault.get_each::<Removals>(keys).await) {
-                if read.or_else(StoreError::absent_if_missing_key)?.is_some_and(|stored| stored.is_deleted_since(at)) {
-                    deleted.insert(String::clone(id));
-                }
-            }
-        }
-        Ok(deleted)
+        let documents = self.read_removals(owner, &Vec::from_iter(ids)).await?;
+        let deleted = ids.iter().zip(documents).filter(|(_, removals)| removals.is_deleted_since(at));
+        Ok(deleted.map(|(id, _)| id.clone()).collect())
     }
 
     /// For an erasure, which leaves no message or broadcast row that could need them.

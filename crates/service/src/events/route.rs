@@ -301,6 +301,11 @@ fn inline_person(node: &Node<'_>) -> Option<Json> {
     let mut person: Map<String, Json> = serde_json::from_str(node.raw).ok()?;
     person.retain(|name, _| ProfileRequest::field_names().contains(&name.as_str()));
     person.insert("id".into(), id.into());
+    // Protobuf's JSON writes a 64-bit integer as text. A `sequence` that is no integer is meant for another consumer.
+    person.remove("sequence");
+    if let Some(sequence) = text_at(node, "/sequence").and_then(|text| text.parse::<i64>().ok()) {
+        person.insert("sequence".into(), sequence.into());
+    }
     Some(person.into())
 }
 
@@ -513,6 +518,16 @@ mod tests {
     fn an_events_person_keeps_only_profile_fields() {
         let user = json::parse(br#"{"id": 7, "name": "Ann", "is_admin": true}"#).unwrap();
         assert_eq!(inline_person(&user), Some(json!({"id": "7", "name": "Ann"})));
+    }
+
+    #[test]
+    fn an_events_person_keeps_a_sequence_that_is_an_integer() {
+        let kept = json!({"id": "7", "sequence": 12});
+        let ignored = json!({"id": "7"});
+        for (sequence, expected) in [("12", &kept), (r#""12""#, &kept), (r#""welcome""#, &ignored), ("1.5", &ignored)] {
+            let user = format!(r#"{{"id": 7, "sequence": {sequence}}}"#);
+            assert_eq!(inline_person(&json::parse(user.as_bytes()).unwrap()).as_ref(), Some(expected), "{sequence}");
+        }
     }
 
     #[test]

@@ -129,6 +129,9 @@ impl ScheduledTrigger {
             _ => StoreFormat::V0_2,
         };
         let format_of_node = |node: &Node<'_>| {
+            if node.member("sequence").is_some() {
+                return StoreFormat::V0_7;
+            }
             let inline_id = node.member("id");
             let mut attributes = node.member("attributes").into_iter().flat_map(belfry_request::object::members);
             let is_guest = inline_id.is_none() && node.member("email").is_some();

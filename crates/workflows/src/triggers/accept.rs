@@ -509,6 +509,9 @@ fn newer_field(
     request: &TriggerRequest,
     content: &TriggerContent,
 ) -> Option<(StoreFormat, &'static str)> {
+    if request.audience.profiles.iter().any(|write| write.has_sequence()) {
+        return Some((StoreFormat::V0_7, "sequence"));
+    }
     let in_request = (request.sequence.and(Some("sequence")))
         .or_else(|| content.labels.members().next().map(|(name, _)| name))
         .or_else(|| content.copies.as_ref()?.field_name());

@@ -112,7 +112,7 @@ impl TriggerPeople {
         };
         request.audience.recipients.retain(|id| !deleted.contains(id));
         let policy = (self.policy)();
-        for PlannedMerge { write, is_change, renews_times, merged } in merges {
+        for PlannedMerge { write, is_change, renews_times, merged, .. } in merges {
             if content.actor.as_ref() == Some(&write.id) {
                 let mut actor = Person::new(&write.id, self.vault.readable_identity(owner, &write.id, &merged.profile));
                 if used.iter().any(|used| used.actor && used.attributes) {

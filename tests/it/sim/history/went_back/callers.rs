@@ -94,14 +94,15 @@ impl Cluster {
     /// Returns whether the code was accepted.
     pub async fn log_in(&self, key: &str, name: &str, code: &str) -> bool {
         let scope = &CodeScope { recipient: name.into(), purpose: "login".into() };
-        let check = |services: Services| async move { services.otp().check(&caller(), key, scope, code).await.ok() };
+        let check =
+            |services: Services| async move { services.otp().check(&caller(), key, scope, None, code).await.ok() };
         matches!(self.call(Bug::CodesIgnoreLoss, check).await, CodeCheckResponse::First(result) if result.verdict == CodeVerdict::Ok)
     }
 
     pub async fn set_address(&self, name: &str, address: &str) {
         let fields = &serde_json::from_value(json!({"email": format!("{address}@example.com")})).unwrap();
         self.call(Bug::OutdatedProfileIsUsed, |services| async move {
-            services.directory.recipients.replace_profile(&owner(), name, fields).await.ok()
+            services.directory.recipients.replace_profile(&owner(), name, fields).await.ok()?.ok()
         })
         .await;
     }
