@@ -23,6 +23,7 @@ CHART = "deploy/helm/belfry"
 RAILWAY = "deploy/railway/Dockerfile"
 IMAGE = "registry.example.com:5000/shop/belfry:1.10"
 RULES = "deploy/prometheus/rules.yml"
+RULE_TESTS = "deploy/prometheus/rules.test.yml"
 MANUAL = Path("docs/deploy.md").read_text()
 # Seconds that a node needs after the grace period to record interrupted calls and exit.
 AFTER_GRACE = 10
@@ -214,14 +215,112 @@ def release(folder):
     assert output.count(": OK\n") == 3
 
 
-def prometheus(_):
-    run("promtool", "check", "config", "deploy/prometheus/prometheus.yml")
-    run("promtool", "test", "rules", "deploy/prometheus/rules.test.yml")
-    tested = Path("deploy/prometheus/rules.test.yml").read_text()
+def read_rules():
     rules = [rule for group in yaml.safe_load(Path(RULES).read_text())["groups"] for rule in group["rules"]]
     assert rules, f"{RULES} has no rules"
-    for rule in rules:
-        assert (rule.get("alert") or rule["record"]) in tested, f"no test of {rule}"
+    return rules
+
+
+def prometheus(_):
+    run("promtool", "check", "config", "deploy/prometheus/prometheus.yml")
+    run("promtool", "test", "rules", RULE_TESTS)
+    tested = set()
+    for test in yaml.safe_load(Path(RULE_TESTS).read_text())["tests"]:
+        tested |= {case["alertname"] for case in test.get("alert_rule_test", []) if case.get("exp_alerts")}
+        for case in test.get("promql_expr_test", []):
+            if case.get("exp_samples"):
+                firing = re.fullmatch(r'ALERTS\{alertname="(\w+)", alertstate="firing"\}', case["expr"])
+                tested.add(firing[1] if firing else case["expr"])
+    untested = {rule.get("alert") or rule["record"] for rule in read_rules()} - tested
+    assert not untested, f"{RULE_TESTS} has no case in which these fire or record: {untested}"
+
+
+# For each counter that a rule reads, labels that the rule selects.
+COUNTER_LABELS = {
+    "belfry_alerts_total": 'result="failed"',
+    "belfry_claims_lapsed_total": 'provider="main", may_have_sent="yes"',
+    "belfry_deliveries_ended_total": 'class="receipt", channel="email", state="expired"',
+    "belfry_encryption_key_missing_total": "",
+    "belfry_fingerprint_mismatches_total": 'hop="http"',
+    "belfry_history_failures_total": 'operation="move"',
+    "belfry_history_went_back_total": "",
+    "belfry_http_requests_total": 'route="/v1/notifications", method="POST", status="503"',
+    "belfry_reconcile_runs_total": 'end="findings"',
+    "belfry_reloads_total": 'result="refused"',
+    "belfry_repeats_near_window_total": 'hop="http"',
+    "belfry_required_missed_total": 'class="code", cause="not_allowed"',
+    "belfry_setup_refusals_total": 'provider="ios", why="third_party_refused"',
+    "belfry_sink_lost_total": 'sink="audit"',
+    "belfry_source_events_total": 'source="orders", fate="dead_letter"',
+    "belfry_source_lost_total": 'source="orders"',
+    "belfry_store_unreadable_total": "",
+    "belfry_store_went_back_total": "",
+    "belfry_task_panics_total": 'task="attempt"',
+    "belfry_workflow_runs_ended_total": 'outcome="failed"',
+}
+# Name, a counter's samples (one a minute), and those of a metric that every scrape has. Checks start at minute 100.
+QUIET_STORIES = [
+    ("a failed scrape", "50x99 stale 50x99", "1x99 stale 1x99"),
+    ("half an hour of failed scrapes", "50x99 stale _x29 50x69", "1x99 stale _x29 1x69"),
+    ("a restart that resets the counter", "50x99 stale 0x99", "1x99 stale 1x99"),
+    ("a restart that removes the series", "50x99 stale", "1x99 stale 1x99"),
+    ("a new node that has counted nothing", "_x100 0x99", "_x100 1x99"),
+]
+# The alerts fire in minutes 125 to 135 without interruption.
+FIRING_STORIES = [
+    ("a new node counts before its first scrape", "_x125 1x74", "_x125 1x74"),
+    ("a scrape fails while the alert fires", "_x125 1x3 stale 1x69", "_x125 1x3 stale 1x69"),
+    ("a node counts during failed scrapes", "1x99 stale _x24 2x74", "1x99 stale _x24 1x74"),
+    ("a restarted node counts before its first scrape", "50x123 stale 1x74", "1x123 stale 1x74"),
+]
+RETURNING_SERIES = (
+    "a labelled series returns with its old value after a restart",
+    "1x99 stale _x24 1x74",
+    "1x99 stale 1x99",
+)
+
+
+def counter_alerts(folder):
+    """Runs every alert that reads a counter through each story. One without `for` must notice a single event."""
+    rules = {rule["alert"]: rule for rule in read_rules() if "alert" in rule}
+    counters = {name: set(re.findall(r"belfry_\w+_total", rule["expr"])) for name, rule in rules.items()}
+    assert set().union(*counters.values()) == set(COUNTER_LABELS), "COUNTER_LABELS must list the counters of the rules"
+    immediate = [name for name, rule in rules.items() if counters[name] and "for" not in rule]
+    labelled = [name for name in immediate if all(COUNTER_LABELS[counter] for counter in counters[name])]
+    assert labelled and labelled != immediate
+
+    def series(name, labels, values, node="a"):
+        return {"series": f'{name}{{job="belfry", instance="{node}", {labels}}}', "values": values}
+
+    def case(story, checks):
+        name, counts, scrapes = story
+        inputs = [series(counter, labels, counts) for counter, labels in COUNTER_LABELS.items()]
+        inputs += [series(gauge, "", scrapes) for gauge in ("belfry_store_available", "belfry_build_info")]
+        return {"name": name, "interval": "1m", "input_series": inputs, "promql_expr_test": checks}
+
+    def firing_minutes(alerts, start, end, samples):
+        query = f'count_over_time(ALERTS{{alertname=~"{"|".join(alerts)}", alertstate="firing"}}[{end - start}m30s])'
+        return {"eval_time": f"{end}m", "expr": f"sum by (alertname) ({query})", "exp_samples": samples}
+
+    def fires(alerts, start=125, end=135):
+        # BelfryEventsLost fires for the source and for the sink.
+        samples = [
+            {"labels": f'{{alertname="{name}"}}', "value": (end - start + 1) * len(counters[name])} for name in alerts
+        ]
+        return firing_minutes(alerts, start, end, samples)
+
+    counting = [name for name in rules if counters[name]]
+    tests = [case(story, [firing_minutes(counting, 100, 199, [])]) for story in QUIET_STORIES]
+    tests += [case(story, [fires(immediate), firing_minutes(counting, 190, 199, [])]) for story in FIRING_STORIES]
+    tests.append(case(RETURNING_SERIES, [fires(labelled)]))
+    lapsed = "belfry_claims_lapsed_total"
+    pods = [series(lapsed, COUNTER_LABELS[lapsed], f"_x{start} 1x4 stale", start) for start in range(5, 50, 5)]
+    checks = [fires(["BelfryClaimsLapse"], 40, 45)]
+    tests.append(
+        {"name": "each short-lived pod counts once", "interval": "1m", "input_series": pods, "promql_expr_test": checks}
+    )
+    (folder / "tests.yml").write_text(json.dumps({"rule_files": [str(Path(RULES).resolve())], "tests": tests}))
+    run("promtool", "test", "rules", folder / "tests.yml")
 
 
 def grafana(folder):
@@ -357,7 +456,7 @@ def helm(folder):
     assert {"HorizontalPodAutoscaler", "ServiceMonitor"} <= set(made) and "replicas" not in made["Deployment"]["spec"]
 
 
-CHECKS = [(check, None) for check in (recipes, exposure, image, docker, paas, release, prometheus, grafana, systemd)]
+CHECKS = [(check, None) for check in (recipes, exposure, image, docker, paas, release, prometheus, counter_alerts, grafana, systemd)]
 for check, tool in [*CHECKS, (compose, "docker-compose"), (helm, "helm")]:
     if tool and not shutil.which(tool):
         print(f"skipped: deploy/{check.__name__}, because {tool} is not installed (conda-forge has it)")

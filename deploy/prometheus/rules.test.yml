@@ -1,6 +1,7 @@
 # promtool test rules deploy/prometheus/rules.test.yml
 #
 # Each alert is checked at a time when it must not fire, and at a time when it must fire exactly once.
+# tests/deploy.py also runs every rule that reads a counter through failed scrapes, restarts and new nodes.
 rule_files:
   - rules.yml
 evaluation_interval: 1m
@@ -15,6 +16,19 @@ tests:
         expr: 'ALERTS{alertname="BelfryAbsent", alertstate="firing"}'
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryAbsent", alertstate="firing", severity="critical"}' }
+
+  - name: a failed scrape is not counted, and raises no alert
+    interval: 1m
+    input_series:
+      - { series: 'up{job="belfry", instance="a"}', values: '1 1 0 1x7' }
+      - { series: 'belfry_build_info{job="belfry", instance="a"}', values: '1 1 stale 1x7' }
+      - { series: 'belfry_store_available{job="belfry", instance="a"}', values: '1 1 stale 1x7' }
+    promql_expr_test:
+      - { eval_time: 10m, expr: 'count_over_time(ALERTS{alertstate="firing"}[10m])', exp_samples: [] }
+      - eval_time: 4m
+        expr: 'belfry:scrapes:count15m'
+        exp_samples:
+          - { value: 4, labels: 'belfry:scrapes:count15m{job="belfry", instance="a"}' }
 
   - name: one node stops responding
     interval: 1m

@@ -3,8 +3,11 @@
 # All nodes report the same queues (lanes), so the rules drop the `instance` and `pod` labels. An incident then raises
 # one alert, regardless of the number of nodes. All other labels remain, to keep installations apart.
 #
-# A labelled counter first appears when it is first incremented, and increase() misses that increment. The
-# `unless … offset` clauses catch it.
+# increase() needs two samples, so it misses what a series had counted when it appeared: on a new node, or with new
+# labels. A rule that must notice a single event therefore also fires if
+#   - the counter differs from its last sample before the window, or has none. That sample is looked up over 6 hours,
+#     because a failed scrape makes a series stale, and a plain `offset` would then take it for a new one.
+#   - a labelled counter was missing from a successful scrape. After a restart, it may return with its old value.
 groups:
   - name: belfry
     rules:
@@ -19,6 +22,10 @@ groups:
               unless ignoring (instance, pod, provider, priority) belfry_pauses > 0
           )
           or 0 * max without (instance, pod) (belfry_pauses)
+
+      # Each node's successful scrapes. The rules that use it must come after it, in the same group.
+      - record: belfry:scrapes:count15m
+        expr: max by (job, instance, pod) (count_over_time(belfry_store_available[15m]))
 
       - alert: BelfryAbsent
         expr: absent(belfry_build_info)
@@ -51,7 +58,14 @@ groups:
           runbook: docs/runbooks.md#store_away
 
       - alert: BelfryStoreWentBack
-        expr: sum without (instance, pod) (increase(belfry_store_went_back_total[15m])) > 0
+        expr: |
+          sum without (instance, pod) (
+            increase(belfry_store_went_back_total[15m]) > 0
+            or (
+              max_over_time(belfry_store_went_back_total[15m]) > 0
+              unless max_over_time(belfry_store_went_back_total[15m]) == last_over_time(belfry_store_went_back_total[6h] offset 15m)
+            )
+          )
         labels:
           severity: critical
         annotations:
@@ -60,7 +74,14 @@ groups:
           runbook: docs/runbooks.md#store_went_back
 
       - alert: BelfryHistoryWentBack
-        expr: sum without (instance, pod) (increase(belfry_history_went_back_total[15m])) > 0
+        expr: |
+          sum without (instance, pod) (
+            increase(belfry_history_went_back_total[15m]) > 0
+            or (
+              max_over_time(belfry_history_went_back_total[15m]) > 0
+              unless max_over_time(belfry_history_went_back_total[15m]) == last_over_time(belfry_history_went_back_total[6h] offset 15m)
+            )
+          )
         labels:
           severity: critical
         annotations:
@@ -69,7 +90,14 @@ groups:
           runbook: docs/runbooks.md#history_went_back
 
       - alert: BelfryStoreUnreadable
-        expr: sum without (instance, pod) (increase(belfry_store_unreadable_total[15m])) > 0
+        expr: |
+          sum without (instance, pod) (
+            increase(belfry_store_unreadable_total[15m]) > 0
+            or (
+              max_over_time(belfry_store_unreadable_total[15m]) > 0
+              unless max_over_time(belfry_store_unreadable_total[15m]) == last_over_time(belfry_store_unreadable_total[6h] offset 15m)
+            )
+          )
         labels:
           severity: warning
         annotations:
@@ -78,7 +106,14 @@ groups:
           runbook: docs/runbooks.md#store_unreadable
 
       - alert: BelfryEncryptionKeyMissing
-        expr: sum without (instance, pod) (increase(belfry_encryption_key_missing_total[15m])) > 0
+        expr: |
+          sum without (instance, pod) (
+            increase(belfry_encryption_key_missing_total[15m]) > 0
+            or (
+              max_over_time(belfry_encryption_key_missing_total[15m]) > 0
+              unless max_over_time(belfry_encryption_key_missing_total[15m]) == last_over_time(belfry_encryption_key_missing_total[6h] offset 15m)
+            )
+          )
         labels:
           severity: critical
         annotations:
@@ -171,8 +206,12 @@ groups:
           sum without (instance, pod, state) (
             increase(belfry_deliveries_ended_total{state="expired"}[15m]) > 0
             or (
+              max_over_time(belfry_deliveries_ended_total{state="expired"}[15m]) > 0
+              unless max_over_time(belfry_deliveries_ended_total[15m]) == last_over_time(belfry_deliveries_ended_total[6h] offset 15m)
+            )
+            or (
               belfry_deliveries_ended_total{state="expired"} > 0
-              unless belfry_deliveries_ended_total{state="expired"} offset 15m
+              and count_over_time(belfry_deliveries_ended_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
             )
           )
         labels:
@@ -188,8 +227,12 @@ groups:
           sum without (instance, pod) (
             increase(belfry_required_missed_total{cause!~"no_address|bad_address|suppressed|parked|expired|no_device|empty_topic|other_region"}[15m]) > 0
             or (
+              max_over_time(belfry_required_missed_total{cause!~"no_address|bad_address|suppressed|parked|expired|no_device|empty_topic|other_region"}[15m]) > 0
+              unless max_over_time(belfry_required_missed_total[15m]) == last_over_time(belfry_required_missed_total[6h] offset 15m)
+            )
+            or (
               belfry_required_missed_total{cause!~"no_address|bad_address|suppressed|parked|expired|no_device|empty_topic|other_region"} > 0
-              unless belfry_required_missed_total offset 15m
+              and count_over_time(belfry_required_missed_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
             )
           )
         labels:
@@ -203,7 +246,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_setup_refusals_total[15m]) > 0
-            or (belfry_setup_refusals_total > 0 unless belfry_setup_refusals_total offset 15m)
+            or (
+              max_over_time(belfry_setup_refusals_total[15m]) > 0
+              unless max_over_time(belfry_setup_refusals_total[15m]) == last_over_time(belfry_setup_refusals_total[6h] offset 15m)
+            )
+            or (
+              belfry_setup_refusals_total > 0
+              and count_over_time(belfry_setup_refusals_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
@@ -225,7 +275,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_repeats_near_window_total[15m]) > 0
-            or (belfry_repeats_near_window_total > 0 unless belfry_repeats_near_window_total offset 15m)
+            or (
+              max_over_time(belfry_repeats_near_window_total[15m]) > 0
+              unless max_over_time(belfry_repeats_near_window_total[15m]) == last_over_time(belfry_repeats_near_window_total[6h] offset 15m)
+            )
+            or (
+              belfry_repeats_near_window_total > 0
+              and count_over_time(belfry_repeats_near_window_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
@@ -257,7 +314,18 @@ groups:
           runbook: docs/runbooks.md#api_errors
 
       - alert: BelfryClaimsLapse
-        expr: sum without (instance, pod, provider, may_have_sent) (increase(belfry_claims_lapsed_total[10m])) > 0
+        expr: |
+          sum without (instance, pod, provider, may_have_sent) (
+            increase(belfry_claims_lapsed_total[10m]) > 0
+            or (
+              max_over_time(belfry_claims_lapsed_total[10m]) > 0
+              unless max_over_time(belfry_claims_lapsed_total[10m]) == last_over_time(belfry_claims_lapsed_total[6h] offset 10m)
+            )
+            or (
+              belfry_claims_lapsed_total > 0
+              and count_over_time(belfry_claims_lapsed_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
+          )
         for: 30m
         labels:
           severity: warning
@@ -270,7 +338,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_task_panics_total[15m]) > 0
-            or (belfry_task_panics_total > 0 unless belfry_task_panics_total offset 15m)
+            or (
+              max_over_time(belfry_task_panics_total[15m]) > 0
+              unless max_over_time(belfry_task_panics_total[15m]) == last_over_time(belfry_task_panics_total[6h] offset 15m)
+            )
+            or (
+              belfry_task_panics_total > 0
+              and count_over_time(belfry_task_panics_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
@@ -303,12 +378,26 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_source_lost_total[15m]) > 0
-            or (belfry_source_lost_total > 0 unless belfry_source_lost_total offset 15m)
+            or (
+              max_over_time(belfry_source_lost_total[15m]) > 0
+              unless max_over_time(belfry_source_lost_total[15m]) == last_over_time(belfry_source_lost_total[6h] offset 15m)
+            )
+            or (
+              belfry_source_lost_total > 0
+              and count_over_time(belfry_source_lost_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
           or
           sum without (instance, pod) (
             increase(belfry_sink_lost_total[15m]) > 0
-            or (belfry_sink_lost_total > 0 unless belfry_sink_lost_total offset 15m)
+            or (
+              max_over_time(belfry_sink_lost_total[15m]) > 0
+              unless max_over_time(belfry_sink_lost_total[15m]) == last_over_time(belfry_sink_lost_total[6h] offset 15m)
+            )
+            or (
+              belfry_sink_lost_total > 0
+              and count_over_time(belfry_sink_lost_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: critical
@@ -321,7 +410,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_source_events_total{fate="dead_letter"}[15m]) > 0
-            or (belfry_source_events_total{fate="dead_letter"} > 0 unless belfry_source_events_total{fate="dead_letter"} offset 15m)
+            or (
+              max_over_time(belfry_source_events_total{fate="dead_letter"}[15m]) > 0
+              unless max_over_time(belfry_source_events_total[15m]) == last_over_time(belfry_source_events_total[6h] offset 15m)
+            )
+            or (
+              belfry_source_events_total{fate="dead_letter"} > 0
+              and count_over_time(belfry_source_events_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
@@ -334,7 +430,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_workflow_runs_ended_total{outcome="failed"}[15m]) > 0
-            or (belfry_workflow_runs_ended_total{outcome="failed"} > 0 unless belfry_workflow_runs_ended_total{outcome="failed"} offset 15m)
+            or (
+              max_over_time(belfry_workflow_runs_ended_total{outcome="failed"}[15m]) > 0
+              unless max_over_time(belfry_workflow_runs_ended_total[15m]) == last_over_time(belfry_workflow_runs_ended_total[6h] offset 15m)
+            )
+            or (
+              belfry_workflow_runs_ended_total{outcome="failed"} > 0
+              and count_over_time(belfry_workflow_runs_ended_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
@@ -426,7 +529,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_reconcile_runs_total{end!="clean"}[1h]) > 0
-            or (belfry_reconcile_runs_total{end!="clean"} > 0 unless belfry_reconcile_runs_total offset 1h)
+            or (
+              max_over_time(belfry_reconcile_runs_total{end!="clean"}[1h]) > 0
+              unless max_over_time(belfry_reconcile_runs_total[1h]) == last_over_time(belfry_reconcile_runs_total[6h] offset 1h)
+            )
+            or (
+              belfry_reconcile_runs_total{end!="clean"} > 0
+              and count_over_time(belfry_reconcile_runs_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
@@ -439,7 +549,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_reloads_total{result="refused"}[15m]) > 0
-            or (belfry_reloads_total{result="refused"} > 0 unless belfry_reloads_total{result="refused"} offset 15m)
+            or (
+              max_over_time(belfry_reloads_total{result="refused"}[15m]) > 0
+              unless max_over_time(belfry_reloads_total[15m]) == last_over_time(belfry_reloads_total[6h] offset 15m)
+            )
+            or (
+              belfry_reloads_total{result="refused"} > 0
+              and count_over_time(belfry_reloads_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
@@ -452,7 +569,14 @@ groups:
         expr: |
           sum without (instance, pod) (
             increase(belfry_alerts_total{result="failed"}[15m]) > 0
-            or (belfry_alerts_total{result="failed"} > 0 unless belfry_alerts_total{result="failed"} offset 15m)
+            or (
+              max_over_time(belfry_alerts_total{result="failed"}[15m]) > 0
+              unless max_over_time(belfry_alerts_total[15m]) == last_over_time(belfry_alerts_total[6h] offset 15m)
+            )
+            or (
+              belfry_alerts_total{result="failed"} > 0
+              and count_over_time(belfry_alerts_total[15m]) < on (job, instance, pod) group_left belfry:scrapes:count15m
+            )
           )
         labels:
           severity: warning
