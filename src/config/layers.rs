@@ -8,6 +8,7 @@ use belfry_core::text::file;
 use figment::value::{Dict, Value};
 
 use super::aliases::{AliasResolver, current_key};
+use super::otel::OtelVariables;
 use super::platform::Platform;
 use super::problem::{ConfigProblem, Origin};
 use super::variables::{self, VariableKind};
@@ -69,6 +70,7 @@ pub(super) struct Layers {
     /// Environment variables that start with Belfry's prefix but are not recognized.
     pub unknown_variables: Vec<String>,
     pub platform: Platform,
+    pub otel: OtelVariables,
     pub unloaded_file_warning: Option<ConfigWarning>,
 }
 
@@ -120,7 +122,8 @@ impl Layers {
             raw_env_values.insert(current_key(&key), text);
         }
         let unloaded_file_warning = unused::unloaded_file_warning(sources.file.as_deref());
-        Self { layers, raw_env_values, unknown_variables, platform, unloaded_file_warning }
+        let otel = OtelVariables::read(sources, &mut layers);
+        Self { layers, raw_env_values, unknown_variables, platform, otel, unloaded_file_warning }
     }
 
     /// Returns these layers with the stored settings right above the defaults.

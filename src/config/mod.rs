@@ -32,6 +32,7 @@ mod integrations;
 mod layers;
 mod maintenance;
 mod oidc;
+mod otel;
 mod otp;
 mod plain_events;
 mod platform;
@@ -216,6 +217,7 @@ impl Config {
         let ConfigReader { layers, reported_keys: missing_keys, mut problems, .. } = reader;
         if let Some(mut config) = config {
             config.layers = Arc::new(layers.clone());
+            layers.otel.apply(&mut config.traces);
             let origin_of = |key: &str| layers.origin(key).unwrap_or(Origin::Default);
             // The placeholder for a missing key must not be reported as a second problem.
             let is_new_problem = |problem: &ConfigProblem| !missing_keys.contains(&problem.key);

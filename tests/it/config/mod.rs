@@ -54,6 +54,7 @@ mod environment;
 mod history;
 mod integrations;
 mod links;
+mod otel;
 mod push;
 mod registry;
 mod routes;

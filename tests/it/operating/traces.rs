@@ -10,12 +10,14 @@ use belfry_test_support::programs::{python, stdout_of};
 use belfry_test_support::wait::wait_until;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 use super::{SIGNING_KEY, email_request};
-use crate::server::LiveServer;
+use crate::cli::server_process::ServerProcess;
+use crate::server::{KEY, LiveServer};
 
 const TRACE_ID: &str = "0af7651916cd43dd8448eb211c80319c";
 const CALLER_SPAN_ID: &str = "b7ad6b7169203331";
@@ -34,6 +36,7 @@ print(json.dumps([{
 struct MockCollector {
     /// The opening lines of the `[traces]` configuration section.
     config_section: String,
+    url: String,
     requests: Arc<Mutex<Vec<(HeaderMap, Bytes)>>>,
     _runtime: Runtime,
 }
@@ -42,14 +45,15 @@ impl MockCollector {
     fn start_with_status(status: StatusCode) -> Self {
         let (runtime, requests) = (Runtime::new().unwrap(), Arc::<Mutex<Vec<_>>>::default());
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
-        let (config_section, recorded_requests) =
-            (format!("[traces]\nendpoint = 'http://{}'\n", listener.local_addr().unwrap()), requests.clone());
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let config_section = format!("[traces]\nendpoint = '{url}'\n");
+        let recorded_requests = requests.clone();
         let handler = move |headers: HeaderMap, body: Bytes| async move {
             recorded_requests.lock().unwrap().push((headers, body));
             status
         };
         runtime.spawn(async { axum::serve(listener, Router::new().route("/v1/traces", post(handler))).await });
-        Self { config_section, requests, _runtime: runtime }
+        Self { config_section, url, requests, _runtime: runtime }
     }
 
     fn spans(&self) -> Vec<Value> {
@@ -194,4 +198,43 @@ fn collector_errors_are_counted_and_delay_no_message() {
     assert_eq!(server.wait_until_terminal(&id)["state"], "accepted");
     let failed_export_count = || counter_value(&server, "belfry_spans_total{result=\"failed\"}");
     wait_until("the span exports fail", Duration::from_secs(60), || (failed_export_count() == 3).then_some(()));
+}
+
+/// Sends one email through a server process that has `env`, stops it, which exports its spans, and returns its log.
+fn send_with_environment(env: &[(&str, &str)]) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let base_env =
+        [("BELFRY_BOOTSTRAP_KEY", KEY), ("BELFRY__HTTP__LISTEN", "127.0.0.1:0"), ("BELFRY__LOG__LEVEL", "debug")];
+    let server = ServerProcess::start(dir.path(), &[], &[&base_env[..], env].concat());
+    drop(rustls::crypto::ring::default_provider().install_default());
+    let request = reqwest::Client::new().post(format!("{}/v1/notifications", server.url())).bearer_auth(KEY);
+    let request = request.header("idempotency-key", "1").json(&email_request("receipt", "ada@example.com"));
+    assert_eq!(Runtime::new().unwrap().block_on(async { request.send().await.unwrap().status() }), 202);
+    server.signal(Signal::TERM);
+    let (status, log) = server.wait_for_exit();
+    assert!(status.success(), "{log}");
+    log
+}
+
+#[test]
+fn otel_variables_alone_export_spans_and_grpc_only_warns() {
+    let collector = MockCollector::start_with_status(StatusCode::OK);
+    let env = [
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", collector.url.as_str()),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20s3cret%2541"),
+        ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
+        ("OTEL_SERVICE_NAME", "notify"),
+        ("OTEL_RESOURCE_ATTRIBUTES", "service.name=other,team=a%2Cb"),
+    ];
+    let log = send_with_environment(&[&env[..], &[("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")]].concat());
+    assert!(log.contains("OTEL_EXPORTER_OTLP_PROTOCOL") && log.contains("tracing is off"), "{log}");
+    assert!(collector.requests.lock().unwrap().is_empty());
+
+    let log = send_with_environment(&env);
+    assert!(!log.contains("s3cret"), "{log}");
+    let spans = collector.spans();
+    let resource = &find_single_span(&spans, |span| span["name"] == "accept receipt")["resource"];
+    let attributes = ["service.name", "team", "telemetry.sdk.language"].map(|name| resource[name].as_str().unwrap());
+    assert_eq!(attributes, ["notify", "a,b", "rust"]);
+    assert_eq!(collector.requests.lock().unwrap()[0].0["authorization"], "Bearer s3cret%41");
 }

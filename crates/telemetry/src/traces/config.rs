@@ -26,14 +26,29 @@ pub struct TracesConfig {
     pub ca_file: Option<PathBuf>,
     #[serde(skip_serializing)]
     pub ca: Option<String>,
+    /// Whether `endpoint` is the whole URL, as in `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`, so that no path is appended.
+    #[serde(skip)]
+    pub is_endpoint_complete: bool,
+    /// From `OTEL_RESOURCE_ATTRIBUTES`.
+    #[serde(skip)]
+    pub resource_attributes: Vec<(String, String)>,
 }
 
 impl TracesConfig {
     /// Returns the URL to which spans are posted.
     #[must_use]
     pub fn url(&self) -> Option<String> {
+        if self.is_endpoint_complete {
+            return self.endpoint.clone();
+        }
         let base = self.endpoint.as_ref()?.trim_end_matches('/');
         Some(format!("{}/v1/traces", base.strip_suffix("/v1/traces").unwrap_or(base)))
+    }
+
+    #[must_use]
+    pub fn is_valid_endpoint(text: &str) -> bool {
+        let uri = text.parse::<Uri>().ok().filter(|_| !text.contains(['@', '?', '#']));
+        uri.is_some_and(|uri| matches!(uri.scheme_str(), Some("http" | "https")))
     }
 
     /// Parses one header per line; an invalid line yields `None`.
@@ -61,15 +76,11 @@ impl TracesConfig {
 
     /// Returns a `(configuration key, error message)` pair for each invalid setting.
     pub fn validate(&self) -> Vec<(String, String)> {
-        let is_valid_url = |text: &String| {
-            let uri = text.parse::<Uri>().ok().filter(|_| !text.contains(['@', '?', '#']));
-            uri.is_some_and(|uri| matches!(uri.scheme_str(), Some("http" | "https")))
-        };
         let headers_key = if self.headers_file.is_some() { "headers_file" } else { "headers" };
         let endpoint_message =
             "expected an OTLP/HTTP collector URL such as \"http://localhost:4318\", without credentials or a query";
         let checks = [
-            (!self.endpoint.iter().all(is_valid_url), "endpoint", endpoint_message),
+            (!self.endpoint.as_deref().is_none_or(Self::is_valid_endpoint), "endpoint", endpoint_message),
             (!(0.0..=1.0).contains(&self.sample), "sample", "must be between 0 and 1"),
             (self.service.is_empty(), "service", "expected a name such as \"belfry\""),
             (

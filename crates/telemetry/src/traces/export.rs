@@ -10,6 +10,7 @@ use opentelemetry::KeyValue;
 use opentelemetry_otlp::{ExporterBuildError, Protocol, WithExportConfig, WithHttpConfig};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
+use opentelemetry_sdk::resource::TelemetryResourceDetector;
 use opentelemetry_sdk::trace::{BatchConfigBuilder, BatchSpanProcessor, SpanData, SpanExporter, SpanProcessor};
 
 use super::config::TracesConfig;
@@ -100,8 +101,10 @@ impl TraceExporter {
             batch_config.with_scheduled_delay(EXPORT_INTERVAL).build(),
         );
         let attributes = [("service.version", env!("CARGO_PKG_VERSION")), ("service.instance.id", node_id)];
-        // The builder also adds the attributes from OTEL_RESOURCE_ATTRIBUTES.
-        let resource = Resource::builder()
+        // `Resource::builder` would read the environment. Later attributes replace earlier ones.
+        let resource = Resource::builder_empty()
+            .with_detector(Box::new(TelemetryResourceDetector))
+            .with_attributes(config.resource_attributes.iter().cloned().map(|(key, value)| KeyValue::new(key, value)))
             .with_service_name(config.service.clone())
             .with_attributes(attributes.map(|(key, value)| KeyValue::new(key, value.to_owned())));
         processor.set_resource(&resource.build());
