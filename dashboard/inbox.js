@@ -108,7 +108,15 @@
       [this.#life, this.#access, this.#messages] = [new AbortController(), undefined, new Map()];
       this.#unlisted = 0;
       this.#draw();
-      this.#stayConnected(this.#life.signal);
+      // A hidden tab releases its connection, and loads again when shown. A classic script cannot import visibility.ts.
+      let period;
+      const connectIfVisible = () => {
+        period?.abort();
+        period = new AbortController();
+        if (document.visibilityState !== "hidden") this.#stayConnected(AbortSignal.any([this.#life.signal, period.signal]));
+      };
+      document.addEventListener("visibilitychange", connectIfVisible, { signal: this.#life.signal });
+      connectIfVisible();
     }
 
     disconnectedCallback() {

@@ -1,6 +1,8 @@
 // Starts the example app, and does over HTTP what needs no browser.
 const assert = require("node:assert/strict");
 const { spawn } = require("node:child_process");
+const { mkdtempSync, rmSync } = require("node:fs");
+const { tmpdir } = require("node:os");
 const { createInterface } = require("node:readline");
 const { setTimeout: pause } = require("node:timers/promises");
 
@@ -93,4 +95,25 @@ class App {
   }
 }
 
-module.exports = { App, TIMEOUT_MS, USERS };
+/** Starts Belfry alone, for the pages at `url`. `settings` are more environment variables. */
+async function startBelfry(url, settings = {}) {
+  const key = crypto.randomUUID();
+  const cwd = mkdtempSync(`${tmpdir()}/belfry-example-`);
+  const env = {
+    ...process.env,
+    BELFRY_BOOTSTRAP_KEY: key,
+    BELFRY__HTTP__CORS_ORIGINS: JSON.stringify([url]),
+    BELFRY__LOG__LEVEL: "error",
+    ...settings,
+  };
+  const options = ["--output", "json", "serve", "--ephemeral", "--port", "0"];
+  const server = spawn(process.env.BELFRY_PROGRAM, options, { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
+  process.on("exit", () => (server.kill(), rmSync(cwd, { recursive: true })));
+  for await (const line of createInterface(server.stdout)) {
+    const belfryUrl = /"api": ?"(.+?)\/v1"/.exec(line)?.[1];
+    if (belfryUrl) return Object.assign(new App(), { url, belfryUrl, key });
+  }
+  assert.fail("Belfry printed no address");
+}
+
+module.exports = { App, eventually, startBelfry, TIMEOUT_MS, USERS };

@@ -2,15 +2,11 @@
 // scripts/check-example runs this where the packed React package is installed. Argument: a folder for pictures.
 // BELFRY_SCREENS_SEED selects other clicks.
 const assert = require("node:assert/strict");
-const { spawn } = require("node:child_process");
 const { createHash } = require("node:crypto");
 const { once } = require("node:events");
-const { mkdtempSync, rmSync } = require("node:fs");
 const { createServer } = require("node:http");
-const { tmpdir } = require("node:os");
-const { createInterface } = require("node:readline");
 const { chromium } = require("playwright-core");
-const { App, TIMEOUT_MS } = require("./app.cjs");
+const { startBelfry, TIMEOUT_MS } = require("./app.cjs");
 
 const esbuild = require(require.resolve("esbuild", { paths: [process.cwd()] }));
 
@@ -92,25 +88,6 @@ async function serveReact() {
   const server = createServer(({ url }, response) => response.end(url === "/app.js" ? script.text : html));
   await once(server.listen(0, "127.0.0.1"), "listening");
   return `http://127.0.0.1:${server.address().port}`;
-}
-
-async function startBelfry(url) {
-  const key = crypto.randomUUID();
-  const cwd = mkdtempSync(`${tmpdir()}/belfry-screens-`);
-  const env = {
-    ...process.env,
-    BELFRY_BOOTSTRAP_KEY: key,
-    BELFRY__HTTP__CORS_ORIGINS: JSON.stringify([url]),
-    BELFRY__LOG__LEVEL: "error",
-  };
-  const options = ["--output", "json", "serve", "--ephemeral", "--port", "0"];
-  const server = spawn(process.env.BELFRY_PROGRAM, options, { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
-  process.on("exit", () => (server.kill(), rmSync(cwd, { recursive: true })));
-  for await (const line of createInterface(server.stdout)) {
-    const belfryUrl = /"api": ?"(.+?)\/v1"/.exec(line)?.[1];
-    if (belfryUrl) return Object.assign(new App(), { url, belfryUrl, key });
-  }
-  assert.fail("Belfry printed no address");
 }
 
 async function storeDefinitions(app) {

@@ -26,7 +26,7 @@ const Context = createContext<BelfryContext | undefined>(undefined);
 /** Connects the hooks and components below it to one recipient. Give it a `key` that changes with the user. */
 export function BelfryProvider(props: BelfryProviderProps) {
   const { url, tokenUrl, workspace, pageSize, backoff: { baseMs, maxMs } = {}, theme = "light", texts } = props;
-  const { vapidKey, serviceWorkerUrl } = props;
+  const { vapidKey, serviceWorkerUrl, streamWhileHidden } = props;
   const locale = props.locale?.replaceAll("_", "-") || undefined;
   const hasGetToken = props.getToken !== undefined;
   // Callbacks are usually written inline, so a new one must not create a new client.
@@ -38,10 +38,11 @@ export function BelfryProvider(props: BelfryProviderProps) {
     () =>
       createClient({
         ...{ url, tokenUrl, workspace, locale, pageSize, vapidKey, serviceWorkerUrl, backoff: { baseMs, maxMs } },
+        streamWhileHidden,
         getToken: hasGetToken ? () => latest.current.getToken?.(workspace) : undefined,
         onError: (error) => (latest.current.onError ?? logError)(error),
       } as ClientOptions),
-    [url, tokenUrl, workspace, hasGetToken, locale, pageSize, vapidKey, serviceWorkerUrl, baseMs, maxMs],
+    [url, tokenUrl, workspace, hasGetToken, locale, pageSize, vapidKey, serviceWorkerUrl, baseMs, maxMs, streamWhileHidden],
   );
   useEffect(() => (vapidKey ? client.push.keepSubscribed() : undefined), [client, vapidKey]);
   const value = useMemo(() => {

@@ -1,4 +1,5 @@
 // The live snapshot of the installation.
+import { type VisibilityPeriod, visibilityPeriods } from "../../../clients/react/src/core/visibility";
 import type { Snapshot } from "../api/live";
 import { loadSession } from "./account";
 
@@ -22,30 +23,36 @@ class Live {
 
   /** Starts listening, and returns a function that stops. */
   connect(): () => void {
+    const connection = new AbortController();
+    void (async () => {
+      for await (const period of visibilityPeriods(connection.signal)) this.#listen(period);
+    })();
+    return () => connection.abort();
+  }
+
+  /** Streams until the period ends. A hidden tab only gets its first snapshot, and then releases its connection. */
+  #listen({ isHidden, signal }: VisibilityPeriod): void {
     let stream: EventSource | undefined;
     let updatedAt = Date.now();
-    let isStopped = false;
     const reconnect = () => {
       stream?.close();
-      // A browser has six connections for all its tabs, so a hidden tab releases its own.
-      if (isStopped || (document.hidden && stream)) return;
+      if (signal.aborted || (isHidden && this.isReady)) return;
       stream = new EventSource("/admin/api/live");
-      stream.onmessage = ({ data }) =>
-        ([this.#snapshot, this.isStale, updatedAt] = [JSON.parse(data), false, Date.now()]);
+      stream.onmessage = ({ data }) => {
+        [this.#snapshot, this.isStale, updatedAt] = [JSON.parse(data), false, Date.now()];
+        if (isHidden) stream?.close();
+      };
     };
     reconnect();
-    document.addEventListener("visibilitychange", reconnect);
+    signal.addEventListener("abort", () => stream?.close());
+    if (isHidden || signal.aborted) return;
     // An EventSource gives up after an error response. Loading the session first detects that it has expired.
     const watchdog = setInterval(() => {
-      this.isStale = Date.now() - updatedAt > STALE_AFTER_MS;
-      if (this.isStale && !document.hidden) loadSession().then(reconnect, () => {});
+      if (Date.now() - updatedAt <= STALE_AFTER_MS) return;
+      this.isStale = true;
+      loadSession().then(reconnect, () => {});
     }, CHECK_INTERVAL_MS);
-    return () => {
-      isStopped = true;
-      stream?.close();
-      clearInterval(watchdog);
-      document.removeEventListener("visibilitychange", reconnect);
-    };
+    signal.addEventListener("abort", () => clearInterval(watchdog));
   }
 }
 

@@ -14,11 +14,13 @@ export class Arrivals {
     }
   }
 
+  isNew({ id, created_at }: Message): boolean {
+    return !this.#known.has(id) && Date.parse(created_at) >= this.#since;
+  }
+
   /** Returns the unread messages that are new, oldest first. No message is returned twice. */
   take(newestFirst: readonly Message[]): Message[] {
-    const added = newestFirst.filter(
-      ({ id, created_at }) => !this.#known.has(id) && Date.parse(created_at) >= this.#since,
-    );
+    const added = newestFirst.filter((message) => this.isNew(message));
     for (const { id } of added) this.#known.add(id);
     return added.filter(({ state }) => state === "unread").reverse();
   }

@@ -26,7 +26,7 @@ interface Page {
   has_more: boolean;
 }
 
-interface InboxPage extends Page {
+export interface InboxPage extends Page {
   next_cursor?: string;
   unread: number;
   last_event_id: string;
@@ -42,7 +42,7 @@ export async function fetchList(session: Session, list: ListQuery, cursor?: stri
   const page = await session.json<InboxPage>(`inbox/{id}?${query}`);
   if (limit <= MAX_PAGE_SIZE || !page.next_cursor) return page;
   const rest = await fetchList(session, { ...list, limit: limit - MAX_PAGE_SIZE }, page.next_cursor);
-  return { ...page, data: [...page.data, ...rest.data], has_more: rest.has_more };
+  return { ...page, data: [...page.data, ...rest.data], has_more: rest.has_more, next_cursor: rest.next_cursor };
 }
 
 export async function fetchLegacyList(session: Session, { filter, categories = [], limit }: ListQuery): Promise<Page> {

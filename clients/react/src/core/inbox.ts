@@ -1,5 +1,5 @@
 import { Arrivals } from "./arrivals.js";
-import { fetchCounts, fetchLegacyList, fetchList, type ListQuery, MAX_PAGE_SIZE } from "./inbox-api.js";
+import { fetchCounts, fetchLegacyList, fetchList, type InboxPage, type ListQuery, MAX_PAGE_SIZE } from "./inbox-api.js";
 import {
   type Categories,
   type InboxData,
@@ -13,7 +13,7 @@ import {
 } from "./inbox-data.js";
 import type { Session } from "./session.js";
 import { type ErrorListener, Store } from "./store.js";
-import { type Backoff, inboxVersions, reconnectDelay, waitToReconnect } from "./stream.js";
+import { inboxVersions, reconnectDelay, type StreamOptions, waitToReconnect } from "./stream.js";
 
 type View = ListQuery & { watchers: number };
 
@@ -23,7 +23,7 @@ type View = ListQuery & { watchers: number };
  */
 export class InboxStore extends Store<InboxData> {
   readonly #pageSize: number;
-  readonly #backoff: Backoff;
+  readonly #streamOptions: StreamOptions;
   /** The lists to load, with how many messages each shows and how many watchers it has. */
   readonly #views = new Map<ListKey, View>();
   readonly #mainView: View;
@@ -33,13 +33,13 @@ export class InboxStore extends Store<InboxData> {
   #isCaughtUp = false;
   #loadedEventId?: string;
 
-  constructor(session: Session, onError: ErrorListener, pageSize: number, backoff: Backoff) {
+  constructor(session: Session, onError: ErrorListener, pageSize: number, streamOptions: StreamOptions) {
     super(session, onError, { lists: {}, unreadCount: 0, counts: [], isLegacy: false, connection: "connecting" });
     if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE_SIZE) {
       throw new RangeError(`Belfry: \`pageSize\` must be an integer from 1 to ${MAX_PAGE_SIZE}.`);
     }
     this.#pageSize = pageSize;
-    this.#backoff = backoff;
+    this.#streamOptions = streamOptions;
     this.#mainView = { filter: "all", limit: pageSize, watchers: 1 };
     this.#views.set("all", this.#mainView);
   }
@@ -153,11 +153,21 @@ export class InboxStore extends Store<InboxData> {
       const hidden = (["archived", "snoozed"] as const).map((filter) => fetchPage({ filter, limit: this.#pageSize }));
       for (const { data } of await Promise.all(hidden)) this.#arrivals.skip(data);
     }
+    const recent = await this.#withUnlistedArrivals(newest);
     return (inbox: InboxData) => {
       this.#loadedEventId = newest.last_event_id;
-      this.#announce(newest.data);
+      this.#announce(recent);
       return { ...inbox, lists, counts, isLegacy, unreadCount: newest.unread };
     };
+  }
+
+  /** Extends the first page to every new message, because more than a page can arrive between two polls. */
+  async #withUnlistedArrivals(newest: InboxPage): Promise<Message[]> {
+    const oldest = newest.data.at(-1);
+    const isAnnouncing = this.#messageListeners.size > 0 && this.#isCaughtUp;
+    if (!isAnnouncing || !newest.next_cursor || !oldest || !this.#arrivals.isNew(oldest)) return newest.data;
+    const next = await fetchList(this.session, { filter: "all", limit: MAX_PAGE_SIZE }, newest.next_cursor);
+    return [...newest.data, ...(await this.#withUnlistedArrivals(next))];
   }
 
   #announce(messages: readonly Message[]): void {
@@ -183,13 +193,13 @@ export class InboxStore extends Store<InboxData> {
       this.#isCaughtUp = false;
       // A stream also ends without an error, whenever its token expires.
       if (error) this.update({ connection: "reconnecting" });
-      await waitToReconnect(reconnectDelay(this.#backoff, failures++, error?.retryAfterMs), signal);
+      await waitToReconnect(reconnectDelay(this.#streamOptions.backoff, failures++, error?.retryAfterMs), signal);
     }
   }
 
   /** Reloads after each change, until the stream ends or a load fails. */
   async #follow(signal: AbortSignal, onHealthy: () => void): Promise<void> {
-    for await (const { eventId, unreadCount } of inboxVersions(this.session, signal)) {
+    for await (const { eventId, unreadCount } of inboxVersions(this.session, this.#streamOptions, signal)) {
       const isLoaded = eventId === this.#loadedEventId && unreadCount === this.getSnapshot().unreadCount;
       if (!isLoaded && !(await this.refresh())) return;
       if (signal.aborted) return;

@@ -1,9 +1,12 @@
 import { createParser } from "eventsource-parser";
 
+import { fetchList } from "./inbox-api.js";
 import type { Session } from "./session.js";
+import { visibilityPeriods } from "./visibility.js";
 
 /** Belfry sends a comment every 25 seconds. A connection that a sleeping laptop has lost sends nothing. */
 const SILENCE_TIMEOUT_MS = 45_000;
+const HIDDEN_POLL_INTERVAL_MS = 30_000;
 
 export interface Backoff {
   /** The delay before the first reconnection. It doubles with each failure. Defaults to 1,000. */
@@ -12,14 +15,47 @@ export interface Backoff {
   maxMs: number;
 }
 
+export interface StreamOptions {
+  backoff: Backoff;
+  streamWhileHidden: boolean;
+}
+
 /** The state of an inbox after a change. */
 export interface InboxVersion {
   eventId: string;
   unreadCount: number;
 }
 
-/** Yields the inbox's version on connecting and after every change, until the stream ends or `signal` aborts. */
-export async function* inboxVersions(session: Session, signal: AbortSignal): AsyncGenerator<InboxVersion> {
+/**
+ * Yields the inbox's version on connecting and after changes, until the stream ends or `signal` aborts. A hidden page
+ * polls instead of streaming. Switching between the two is not an end, so that `onMessage` misses nothing.
+ */
+export async function* inboxVersions(
+  session: Session,
+  { streamWhileHidden }: StreamOptions,
+  signal: AbortSignal,
+): AsyncGenerator<InboxVersion> {
+  if (streamWhileHidden) return yield* streamVersions(session, signal);
+  for await (const period of visibilityPeriods(signal)) {
+    try {
+      yield* (period.isHidden ? pollVersions : streamVersions)(session, period.signal);
+    } catch (cause) {
+      if (!period.signal.aborted) throw cause;
+    }
+    if (!period.signal.aborted) return;
+  }
+}
+
+async function* pollVersions(session: Session, signal: AbortSignal): AsyncGenerator<InboxVersion> {
+  while (!signal.aborted) {
+    const page = await fetchList(session, { filter: "all", limit: 1 });
+    if (signal.aborted) return;
+    yield { eventId: page.last_event_id, unreadCount: page.unread };
+    await waitToReconnect(HIDDEN_POLL_INTERVAL_MS, signal);
+  }
+}
+
+async function* streamVersions(session: Session, signal: AbortSignal): AsyncGenerator<InboxVersion> {
   const connection = new AbortController();
   const abort = () => connection.abort();
   let watchdog = setTimeout(abort, SILENCE_TIMEOUT_MS);
