@@ -12,90 +12,30 @@ use super::vocabulary::{
 
 /// A name that is understood is a prefix, a stem and a suffix, as in `Has Opted Out Of Email`.
 const PREFIXES: &[&str] = &["", "is", "has", "email", "sms", "marketing", "newsletter", "global", "hsemail"];
-const OPT_OUT_STEMS: &[&str] = &[
-    "unsubscribed",
-    "unsubscribe",
-    "unsubscription",
-    "unsub",
-    "optedout",
-    "optout",
-    "donotemail",
-    "donotcontact",
-    "emaildisabled",
-    "abgemeldet",
-    "werbewiderspruch",
-    "werbesperre",
-    "avregistrerad",
-    "uitgeschreven",
-    "désinscrit",
-    "désinscription",
-    "désabonné",
-    "désabonnement",
-];
-const OPT_IN_STEMS: &[&str] = &[
-    "subscribed",
-    "optedin",
-    "optin",
-    "acceptsmarketing",
-    "acceptsemailmarketing",
-    "marketingconsent",
-    "consent",
-    "gdprconsent",
-    "emailpermission",
-    "einwilligung",
-    "werbeeinwilligung",
-    "contactable",
-    "mailable",
-    "emailable",
-];
-const TIME_SUFFIXES: &[&str] = &["time", "date", "at", "on", "am", "le", "op"];
+const OPT_OUT_STEMS: Words = Words(
+    "unsubscribed unsubscribe unsubscription unsub optedout optout donotemail donotcontact emaildisabled abgemeldet \
+     werbewiderspruch werbesperre avregistrerad uitgeschreven désinscrit désinscription désabonné désabonnement",
+);
+const OPT_IN_STEMS: Words = Words(
+    "subscribed optedin optin acceptsmarketing acceptsemailmarketing marketingconsent consent gdprconsent \
+     emailpermission einwilligung werbeeinwilligung contactable mailable emailable",
+);
+const TIME_SUFFIXES: Words = Words("time date at on am le op");
 /// As in `Date unsubscribed` and `Date de désinscription`.
-const TIME_PREFIXES: &[&str] = &["date", "dateof", "datede"];
+const TIME_PREFIXES: Words = Words("date dateof datede");
 /// Suffixes that say what the consent is for, alone or after a preposition.
 const SCOPES: &[&str] = &["", "email", "emails", "sms", "marketing", "newsletter"];
 /// Names of columns that hold either a yes or no, or something else, such as a newsletter's title.
-const LIKELY_OPT_IN_NAMES: &[&str] = &["newsletter", "marketing", "marketingemails", "emailmarketing"];
-pub(super) const STATUS_NAMES: &[&str] =
-    &["status", "emailstatus", "memberstatus", "contactstatus", "liststatus", "mailingstatus"];
+const LIKELY_OPT_IN_NAMES: Words = Words("newsletter marketing marketingemails emailmarketing");
+pub(super) const STATUS_NAMES: Words = Words("status emailstatus memberstatus contactstatus liststatus mailingstatus");
 /// A name in which a word starts with one of these can only be about consent.
-const CERTAIN_HINTS: &[&str] = &[
-    "consent",
-    "gdpr",
-    "dsgvo",
-    "einwilligung",
-    "emailpermission",
-    "optin",
-    "optedin",
-    "optout",
-    "optedout",
-    "subscribed",
-    "unsubscri",
-    "donotemail",
-    "donotmail",
-    "donotcontact",
-    "donotsend",
-    "dnc",
-    "mailable",
-    "emailable",
-    "contactable",
-    "blocklist",
-    "blacklist",
-    "suppressed",
-];
+const CERTAIN_HINTS: Words = Words(
+    "consent gdpr dsgvo einwilligung emailpermission optin optedin optout optedout subscribed unsubscri donotemail \
+     donotmail donotcontact donotsend dnc mailable emailable contactable blocklist blacklist suppressed",
+);
 /// A column with one of these or of [`CERTAIN_HINTS`] anywhere in its name may be about consent.
-const HINTS: &[&str] = &[
-    "subscri",
-    "unsub",
-    "newsletter",
-    "marketing",
-    "donot",
-    "nomail",
-    "noemail",
-    "complained",
-    "hardbounce",
-    "bounced",
-    "werbung",
-];
+const HINTS: Words =
+    Words("subscri unsub newsletter marketing donot nomail noemail complained hardbounce bounced werbung");
 
 /// How the cells of a column state consent, apart from words such as `unsubscribed`, which any column can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,14 +89,14 @@ impl ColumnKind {
         let flag_format = words.flag_format();
         if let Some(format @ (Format::OptIn | Format::OptOut | Format::UnclearWish)) = flag_format {
             Some(Self { format, is_certain, ..status })
-        } else if LIKELY_OPT_IN_NAMES.contains(&key.as_str()) {
+        } else if LIKELY_OPT_IN_NAMES.contains(&key) {
             Some(Self { format: Format::OptIn, ..status })
         } else if (is_certain || has_hint(&key) && (!words.has(FACTS) || key.ends_with("state"))) && !words.is_detail()
         {
             // A subscription may be a paid plan.
             let format = if is_certain || key.contains("subscription") { Format::Status } else { Format::UnclearFlag };
             Some(Self { is_certain, format: flag_format.unwrap_or(format), ..status })
-        } else if STATUS_NAMES.contains(&key.as_str()) {
+        } else if STATUS_NAMES.contains(&key) {
             Some(status)
         } else {
             let format = if words.has(TAG_COLUMNS) { Format::Tags } else { flag_format.unwrap_or(Format::Status) };
@@ -256,8 +196,8 @@ fn certain_format(key: &str) -> Option<Format> {
         Some(Format::EventTime(Consent::Bounced))
     } else if key.ends_with("hardbouncereason") {
         Some(Format::BounceReason)
-    } else if matches_pattern(key, OPT_OUT_STEMS, |suffix| TIME_SUFFIXES.contains(&suffix))
-        || TIME_PREFIXES.iter().filter_map(|prefix| key.strip_prefix(prefix)).any(|stem| OPT_OUT_STEMS.contains(&stem))
+    } else if matches_pattern(key, OPT_OUT_STEMS, |suffix| TIME_SUFFIXES.contains(suffix))
+        || TIME_PREFIXES.iter().filter_map(|prefix| key.strip_prefix(prefix)).any(|stem| OPT_OUT_STEMS.contains(stem))
     {
         Some(Format::EventTime(Consent::Unsubscribed))
     } else if matches_pattern(key, OPT_OUT_STEMS, |suffix| is_scope(suffix, &["to", "from", "of"])) {
@@ -268,9 +208,9 @@ fn certain_format(key: &str) -> Option<Format> {
 }
 
 /// Whether `key` consists of one of [`PREFIXES`], one of `stems` and a valid suffix.
-fn matches_pattern(key: &str, stems: &[&str], is_valid_suffix: impl Fn(&str) -> bool) -> bool {
+fn matches_pattern(key: &str, stems: Words, is_valid_suffix: impl Fn(&str) -> bool) -> bool {
     let mut unprefixed_keys = PREFIXES.iter().filter_map(|prefix| key.strip_prefix(*prefix));
-    unprefixed_keys.any(|rest| stems.iter().any(|stem| rest.strip_prefix(*stem).is_some_and(&is_valid_suffix)))
+    unprefixed_keys.any(|rest| stems.iter().any(|stem| rest.strip_prefix(stem).is_some_and(&is_valid_suffix)))
 }
 
 fn is_scope(suffix: &str, prepositions: &[&str]) -> bool {
@@ -281,5 +221,5 @@ fn is_scope(suffix: &str, prepositions: &[&str]) -> bool {
 fn has_hint(key: &str) -> bool {
     // These columns hold the person, as an id, a name or an address.
     !matches!(key, "subscriber" | "subscriberid" | "subscriberemail")
-        && HINTS.iter().chain(CERTAIN_HINTS).any(|hint| key.contains(hint))
+        && HINTS.iter().chain(CERTAIN_HINTS.iter()).any(|hint| key.contains(hint))
 }

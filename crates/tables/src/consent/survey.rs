@@ -149,7 +149,7 @@ impl ConsentSurvey {
             let facts = ColumnFacts { is_found_by_values: column.needs_evidence(), ..ColumnFacts::default() };
             self.positions.insert(column.name.clone(), self.columns.len());
             let name = column.name.clone();
-            let is_plain_status = STATUS_NAMES.contains(&comparison_key(&name).as_str());
+            let is_plain_status = STATUS_NAMES.contains(&comparison_key(&name));
             self.columns.push(ColumnCounts { name, is_plain_status, facts, ..ColumnCounts::default() });
         }
         self.columns.get_mut(*self.positions.get(&column.name)?)

@@ -2,12 +2,16 @@
 
 /// Comparison keys, separated by spaces.
 #[derive(Clone, Copy)]
-pub(super) struct Words(&'static str);
+pub(super) struct Words(pub &'static str);
 
 impl Words {
     pub fn contains(self, key: &str) -> bool {
         // The substring search rejects most cells much faster than splitting does.
-        self.0.contains(key) && self.0.split(' ').any(|word| word == key)
+        self.0.contains(key) && self.iter().any(|word| word == key)
+    }
+
+    pub fn iter(self) -> impl Iterator<Item = &'static str> {
+        self.0.split(' ')
     }
 }
 
