@@ -1,7 +1,10 @@
 //! What a message takes with it when it follows its recipient to a new address, and when it must not follow.
 //! `facts_and_places` covers the places where it can wait.
 
+use std::time::Duration;
+
 use belfry_test_support::smtp_stub::{SmtpAction, SmtpScript, SmtpStage, SmtpStub};
+use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -167,6 +170,25 @@ fn a_message_that_may_have_arrived_is_parked_instead_of_following() {
         assert!(delivery["state"] == state && delivery["reason"].as_str().unwrap().contains(reason), "{delivery}");
     }
     assert_eq!(Vec::from_iter(relay.messages().into_iter().flat_map(|email| email.to)), [OLD, NEW]);
+}
+
+#[test]
+fn a_bulk_redrive_does_not_skip_a_message_for_a_suppression_of_its_old_address() {
+    const REFUSED: &str = "ann+sim-permanent@old.example.com";
+    let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
+    set_email(&server, REFUSED);
+    let id = server.send("1", &statement("receipt"));
+    assert_eq!(server.wait_until_terminal(&id)["state"], "failed");
+    suppress(&server, REFUSED);
+    set_email(&server, NEW);
+    let path = format!("/v1/redrives/{}", server.post("/v1/redrives", "redrive", &json!({}))["id"].as_str().unwrap());
+    let preview = wait_until("the preview is ready", Duration::from_secs(60), || {
+        Some(server.get(&path)).filter(|redrive| redrive["state"] == "ready")
+    });
+    assert_eq!(preview["preview"]["suppressed"], 0, "{preview}");
+    server.post(&format!("{path}/start"), "start", &json!({}));
+    server.wait_for_deliveries(&id, "it is sent", |delivery| delivery["state"] == "accepted");
+    assert_eq!(outbox(&server, NEW).len(), 1);
 }
 
 #[test]

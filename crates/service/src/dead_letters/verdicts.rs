@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use belfry_core::policy::consent::ConsentQuery;
 use belfry_core::policy::holders::HolderSource as _;
+use belfry_core::policy::removals::Removals;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::Owner;
+use belfry_domain::address_change::AddressRule;
 use belfry_domain::admission::AdmissionContext;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Notification;
@@ -168,7 +170,11 @@ impl DeadLetterService {
         let ProviderCall { delivery, notification, consent_query } = call;
         let policy = (self.platform.policy)();
         let Some(class) = policy.classes.get(&notification.class) else { return Ok(false) };
-        let consent = self.directory.load_consent(vec![consent_query.clone()]).await.remove(0)?;
+        let mut consent = self.directory.load_consent(vec![consent_query.clone()]).await.remove(0)?;
+        if !consent.suppressions.is_empty() && self.will_change_address(delivery, notification).await? {
+            // The worker checks those of the new address.
+            consent.suppressions.clear();
+        }
         let subject = CallSubject::from_delivery(delivery, notification, class);
         let admission = AdmissionContext {
             subject,
@@ -183,6 +189,18 @@ impl DeadLetterService {
             pauses: &[],
         };
         Ok(admission.block_reason(self.platform.clock.now()).is_some())
+    }
+
+    async fn will_change_address(&self, delivery: &Delivery, notification: &Notification) -> Result<bool> {
+        let follows = (self.platform.policy)().address_rule(delivery, notification) == AddressRule::Follow;
+        let Some((recipient, read_at)) =
+            notification.recipient.as_ref().zip(delivery.profile_read_at).filter(|_| follows)
+        else {
+            return Ok(false);
+        };
+        let key = Removals::key(&self.platform.secret, &Owner::from_notification(notification), recipient);
+        let removals = self.platform.vault.get::<Removals>(key).await.or_else(StoreError::absent_if_missing_key)?;
+        Ok(removals.is_some_and(|removals| removals.is_removed_since(&delivery.address_hash, read_at)))
     }
 }
 
