@@ -19,6 +19,7 @@ mod email;
 mod engagement;
 mod escalation;
 mod events;
+mod facts_and_places;
 mod from_env;
 mod fuzz;
 mod inbox;
