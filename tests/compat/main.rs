@@ -44,7 +44,9 @@ fn the_scenario_emits_and_stores_the_released_names() {
     telemetry::wait_for_recorded_metrics(&api);
     installation.stop();
     fixture::assert_none_removed(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
-    stored_names::assert_same_as_released(&[Fixture::last_release()], &installation.store_file(), &[]);
+    // A new store has format 0.7, which the last release refuses.
+    let newer_paths = ["deliveries.body.profile_read_at"];
+    stored_names::assert_same_as_released(&[Fixture::last_release()], &installation.store_file(), &newer_paths);
     newer_records::assert_render_inputs_drop_no_field(&installation.store_file());
     procedures::assert_rotation_misses_nothing(&installation);
 }

@@ -1,14 +1,17 @@
 //! Runs the procedures of the operations pages on recorded stores, which hold every kind of record.
 
 mod authoring;
+mod codes;
 mod consent;
 mod copy;
 mod destinations;
 mod format_0_4;
 mod format_0_5;
+mod format_0_7;
 mod lost_key;
 mod misses;
 mod names;
+mod profiles;
 mod replies;
 mod restore;
 mod rotation;
