@@ -34,7 +34,7 @@ export function createClient(options: ClientOptions): BelfryClient {
   const { streamWhileHidden = false } = options;
   const session = new Session(options);
   return {
-    inbox: new InboxStore(session, onError, pageSize, { backoff: { baseMs, maxMs }, streamWhileHidden }),
+    inbox: new InboxStore(session, onError, pageSize, { baseMs, maxMs }, streamWhileHidden),
     preferences: new PreferencesStore(session, onError),
     topics: new TopicsStore(session, onError),
     slack: new SlackStore(session, onError),

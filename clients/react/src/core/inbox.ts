@@ -13,7 +13,7 @@ import {
 } from "./inbox-data.js";
 import type { Session } from "./session.js";
 import { type ErrorListener, Store } from "./store.js";
-import { inboxVersions, reconnectDelay, type StreamOptions, waitToReconnect } from "./stream.js";
+import { type Backoff, inboxVersions, reconnectDelay, type StreamOptions, waitToReconnect } from "./stream.js";
 
 type View = ListQuery & { watchers: number };
 
@@ -33,13 +33,13 @@ export class InboxStore extends Store<InboxData> {
   #isCaughtUp = false;
   #loadedEventId?: string;
 
-  constructor(session: Session, onError: ErrorListener, pageSize: number, streamOptions: StreamOptions) {
+  constructor(session: Session, onError: ErrorListener, pageSize: number, backoff: Backoff, streamWhileHidden = false) {
     super(session, onError, { lists: {}, unreadCount: 0, counts: [], isLegacy: false, connection: "connecting" });
     if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE_SIZE) {
       throw new RangeError(`Belfry: \`pageSize\` must be an integer from 1 to ${MAX_PAGE_SIZE}.`);
     }
     this.#pageSize = pageSize;
-    this.#streamOptions = streamOptions;
+    this.#streamOptions = { backoff, streamWhileHidden };
     this.#mainView = { filter: "all", limit: pageSize, watchers: 1 };
     this.#views.set("all", this.#mainView);
   }
