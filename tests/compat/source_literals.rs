@@ -54,6 +54,10 @@ fn assert_literals_remain(snapshot: &str, file_markers: &[&str]) {
     let mut sources = read_product_sources();
     sources.retain(|source| file_markers.iter().any(|marker| source.contains(marker)));
     let mut missing_names = recorded_names(snapshot);
+    // The library added `_info` to this literal. The gauge that replaced it is registered with its whole name.
+    if snapshot == METRICS && missing_names.remove("build") {
+        missing_names.insert("build_info".into());
+    }
     missing_names.retain(|name| !sources.iter().any(|source| source.contains(&format!("\"{name}\""))));
     assert!(missing_names.is_empty(), "entries of {snapshot} have disappeared: {missing_names:#?}");
 }

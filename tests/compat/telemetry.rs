@@ -31,7 +31,10 @@ pub fn log_fields(installation: &Installation) -> Names {
 }
 
 pub fn wait_for_recorded_metrics(api: &Api) {
-    let recorded_metrics = recorded_names(METRICS);
+    let mut recorded_metrics = recorded_names(METRICS);
+    // The type became a gauge, because readers of the classic text format reject `info`. The series is the same.
+    assert!(recorded_metrics.remove("belfry_build info"));
+    recorded_metrics.insert("belfry_build_info gauge".into());
     // Some gauges appear only after a periodic refresh.
     wait_for("the entries of metrics.txt", || {
         let current_metrics = collect_metric_names(api);

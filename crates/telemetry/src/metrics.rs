@@ -13,6 +13,8 @@ use belfry_domain::UnixMs;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::timeline::EntryPoint;
 use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use crate::families::{Families, NEAR_WINDOW_END_FRACTION};
@@ -57,8 +59,10 @@ impl Metrics {
         let flows = FlowTracker::new(&mut registry);
         let monitoring = MonitoringMetrics::new(&mut registry);
         let workers = WorkerMonitor::new(&mut registry);
-        let build_info = prometheus_client::metrics::info::Info::new([("version", env!("CARGO_PKG_VERSION"))]);
-        registry.register("build", "Build information", build_info);
+        // A gauge, because readers of the classic text format reject a whole page that has the type `info`.
+        let build_info = Family::<[(&str, &str); 1], Gauge>::default();
+        build_info.get_or_create(&[("version", env!("CARGO_PKG_VERSION"))]).set(1);
+        registry.register("build_info", "Build information", build_info);
         Self {
             registry,
             families,

@@ -34,7 +34,7 @@ fn read_repo_file(path: &str) -> String {
 }
 
 /// Returns sample telemetry events for every metric, because a series is exposed only after its first observation.
-fn sample_events() -> Vec<TelemetryEvent> {
+pub(super) fn sample_events() -> Vec<TelemetryEvent> {
     let (key, elapsed, reason, sample_name) =
         (Key::from_bytes([1; 12]), Duration::from_secs(1), ReasonCode::Unreachable, || "main".to_owned());
     let (notification, delivery, entry_point) = (NotificationId(key), DeliveryId(key), EntryPoint::Http);

@@ -3,6 +3,7 @@
 mod alerts;
 mod cardinality;
 mod dashboards;
+mod exposition;
 mod idle;
 mod incidents;
 mod index_page;
