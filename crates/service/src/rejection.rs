@@ -1,6 +1,9 @@
 //! Classifies the refusal of a request that has no caller to read it.
 
 use belfry_accept::channels::is_missing_address;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
+use belfry_directory::recipients::RecipientService;
 use belfry_domain::ending::Rejection;
 use belfry_request::fields::FieldProblem;
 
@@ -17,4 +20,17 @@ pub(crate) fn rejection_for(problems: &[FieldProblem]) -> Rejection {
     } else {
         Rejection::InvalidAddress
     }
+}
+
+/// Like [`rejection_for`], except that a blocked recipient wants no message, with or without an address.
+pub(crate) async fn rejection_for_recipient(
+    recipients: &RecipientService,
+    owner: &Owner,
+    id: Option<&str>,
+    problems: &[FieldProblem],
+) -> Result<Rejection, StoreError> {
+    Ok(match (rejection_for(problems), id) {
+        (Rejection::NoAddress, Some(id)) if recipients.is_blocked(owner, id).await? => Rejection::PersonRemoved,
+        (rejection, _) => rejection,
+    })
 }

@@ -21,6 +21,7 @@ use belfry_core::message::Address;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::{
     DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Profile, ProfileSwap, Recipient, RecipientStore,
     RegisterDeviceResult,
@@ -61,6 +62,13 @@ impl RecipientService {
     /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn get_recipient(&self, owner: &Owner, id: &str) -> Result<Option<Recipient>, StoreError> {
         self.store.get_recipient(owner, id).await
+    }
+
+    /// # Errors
+    /// As [`Self::get_recipient`].
+    pub async fn is_blocked(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
+        let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
+        Ok(self.preferences.get_block(&recipient).await?.is_some())
     }
 
     /// # Errors

@@ -44,7 +44,7 @@ pub enum Subject<'a> {
 /// Why a schedule's slot, a broadcast's row or an event created no message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejection {
-    /// The person has opted out, or was deleted or erased.
+    /// The person has opted out, is blocked, or was deleted or erased.
     PersonRemoved,
     /// An earlier copy may have been sent, too long ago to be recognised.
     PossibleRepeat,
@@ -209,9 +209,11 @@ const fn step_ending(outcome: StepOutcome) -> Option<Ending> {
         StepOutcome::NoAddress => Some(Ending::Missed(MissCause::NoAddress)),
         StepOutcome::NoProvider => Some(Ending::Missed(MissCause::NoProvider)),
         StepOutcome::Expired => Some(Ending::Missed(MissCause::TooLate)),
-        StepOutcome::Skipped(_) | StepOutcome::NotTaken | StepOutcome::Throttled | StepOutcome::Stopped(_) => {
-            Some(Ending::NotWanted)
-        }
+        StepOutcome::Skipped(_)
+        | StepOutcome::Blocked
+        | StepOutcome::NotTaken
+        | StepOutcome::Throttled
+        | StepOutcome::Stopped(_) => Some(Ending::NotWanted),
         StepOutcome::Accepted(_)
         | StepOutcome::Delayed { .. }
         | StepOutcome::Joined { .. }

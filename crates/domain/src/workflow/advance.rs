@@ -53,7 +53,7 @@ pub enum NextAction<'w> {
     /// Store the run, then call [`next_action`] again. A condition depended on data that can change, so its result is
     /// stored before the step takes effect. Otherwise it could be evaluated differently after a crash.
     Save,
-    /// Accept the notification, then apply [`ActionResult::Accepted`], `NoAddress`, `NoProvider`, `Expired` or `Failed`.
+    /// Accept the notification, then apply [`ActionResult::Accepted`] or the reason why there is none.
     Send(SendNotification<'w>),
     /// Reserve capacity under the throttle, then apply [`ActionResult::Reserved`] or `if_full`.
     Throttle(ReserveThrottle),
@@ -137,6 +137,7 @@ pub enum ActionResult {
     /// The notification was accepted, now or earlier.
     Accepted,
     NoAddress,
+    Blocked,
     NoProvider,
     Expired,
     Reserved,
@@ -158,6 +159,7 @@ impl RunState {
         match result {
             ActionResult::Accepted => self.record(StepOutcome::Accepted(SendProgress::default()), now),
             ActionResult::NoAddress => self.record(StepOutcome::NoAddress, now),
+            ActionResult::Blocked => self.record(StepOutcome::Blocked, now),
             ActionResult::NoProvider => self.record(StepOutcome::NoProvider, now),
             ActionResult::Expired => self.record(StepOutcome::Expired, now),
             ActionResult::OverLimit => self.record(StepOutcome::OverLimit, now),

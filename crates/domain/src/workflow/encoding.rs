@@ -160,6 +160,7 @@ impl Writer {
             StepOutcome::Expired => self.bytes.push(19),
             StepOutcome::OverLimit => self.bytes.push(20),
             StepOutcome::NoProvider => self.bytes.push(21),
+            StepOutcome::Blocked => self.bytes.push(22),
         }
     }
 }
@@ -263,6 +264,7 @@ impl Reader<'_> {
             19 => StepOutcome::Expired,
             20 => StepOutcome::OverLimit,
             21 => StepOutcome::NoProvider,
+            22 => StepOutcome::Blocked,
             _ => return None,
         })
     }

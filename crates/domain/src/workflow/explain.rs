@@ -142,6 +142,7 @@ impl Explainer<'_> {
             }
             (StepOutcome::Accepted(progress), _) => self.describe_send(index, progress, at),
             (StepOutcome::NoAddress, _) => describe_missing_address(step),
+            (StepOutcome::Blocked, _) => "not sent: all messages to this recipient are blocked".to_owned(),
             (StepOutcome::NoProvider, _) => "not sent: its channel has no provider".to_owned(),
             (StepOutcome::Stopped(cause), _) => {
                 format!("ended the run: {}", self.describe_condition_result(cause, step.conditions().last(), "true"))

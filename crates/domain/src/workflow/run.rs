@@ -108,6 +108,8 @@ pub enum StepOutcome {
     Accepted(SendProgress),
     /// The recipient has no address on the step's channels. The send counts as failed, and the run goes on.
     NoAddress,
+    /// Like `NoAddress` for a blocked recipient, whose message is not missed. Needs store format 0.7, as a block does.
+    Blocked,
     /// The step's channels have no provider, and `outbox.fallback` is off. The send counts as failed, and the run goes on.
     NoProvider,
     /// The step's `expires_at` or its class's expiry had passed. The send counts as failed, and the run goes on.
@@ -221,7 +223,7 @@ impl StepOutcome {
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Skipped(_) | Self::Expired => "skipped",
+            Self::Skipped(_) | Self::Expired | Self::Blocked => "skipped",
             Self::Accepted(_) => "accepted",
             Self::NoAddress => "no_address",
             Self::NoProvider => "no_provider",
@@ -411,7 +413,7 @@ impl RunState {
         let record = self.records.get(usize::from(index.checked_sub(self.first_step)?))?;
         match record.outcome {
             StepOutcome::Accepted(progress) => Some(progress),
-            StepOutcome::NoAddress | StepOutcome::NoProvider | StepOutcome::Expired => {
+            StepOutcome::NoAddress | StepOutcome::Blocked | StepOutcome::NoProvider | StepOutcome::Expired => {
                 Some(SendProgress::from_fact(SendFact::Failed, record.at))
             }
             _ => None,
@@ -511,6 +513,7 @@ impl RunState {
             StepOutcome::Skipped(_)
             | StepOutcome::Accepted(_)
             | StepOutcome::NoAddress
+            | StepOutcome::Blocked
             | StepOutcome::NoProvider
             | StepOutcome::Expired
             | StepOutcome::OverLimit

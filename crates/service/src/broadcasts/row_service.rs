@@ -35,7 +35,7 @@ use super::profile_data::{NAME_VARIABLE, ProfileData};
 use super::row::{AudienceRow, BroadcastContent};
 use super::send_times::SendTimes;
 use crate::deliveries::DeliveryService;
-use crate::rejection::rejection_for;
+use crate::rejection::{rejection_for, rejection_for_recipient};
 
 /// Result of accepting a batch of rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,6 +59,8 @@ pub struct PreparedRow {
     pub(super) candidate: Candidate,
     /// Set if the row is refused whatever its content.
     rejection: Option<Rejection>,
+    /// The recipient's id, if the row has one and is refused.
+    refused_recipient: Option<String>,
 }
 
 impl PreparedRow {
@@ -249,7 +251,8 @@ impl RowService {
         if let Some(key) = prepared_rows.iter().find_map(|row| missing_key(row.candidate.problems())) {
             return Err(StoreError::for_missing_key(key));
         }
-        let rejections = Vec::from_iter(prepared_rows.iter().map(|row| row.rejection));
+        let reads = Vec::from_iter(prepared_rows.iter().map(|row| self.rejection_of(broadcast, row)));
+        let rejections = futures::future::try_join_all(reads).await?;
         let (rows, candidates): (Vec<_>, Vec<Candidate>) =
             prepared_rows.into_iter().map(|row| ((row.line, row.id, row.candidate.lanes()), row.candidate)).unzip();
         let outcomes = self.intake.accept(&broadcast_caller(broadcast), candidates).await?;
@@ -264,6 +267,12 @@ impl RowService {
             accepted_rows.record_outcome(broadcast, line, outcome, rejection);
         }
         Ok(accepted_rows)
+    }
+
+    async fn rejection_of(&self, broadcast: &Broadcast, row: &PreparedRow) -> Result<Option<Rejection>, StoreError> {
+        let (None, Some(id)) = (row.rejection, &row.refused_recipient) else { return Ok(row.rejection) };
+        let owner = broadcast_caller(broadcast).owner();
+        rejection_for_recipient(&self.loader.recipients, &owner, Some(id), row.candidate.problems()).await.map(Some)
     }
 
     /// Cancels a row that was accepted while its broadcast was stopped.
@@ -324,7 +333,8 @@ impl RowService {
         } else {
             None
         };
-        PreparedRow { line: row.line, zone, send_at, id, candidate, rejection }
+        let refused_recipient = if candidate.problems().is_empty() { None } else { row.recipient_field("recipient") };
+        PreparedRow { line: row.line, zone, send_at, id, candidate, rejection, refused_recipient }
     }
 }
 

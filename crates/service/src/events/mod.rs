@@ -48,7 +48,7 @@ pub use self::pauses::SourcePause;
 pub use self::plain::PLAIN_VARIABLES;
 pub use self::route::{RoutedEvent, route_event};
 use self::route::{RoutingNotes, route_with_notes};
-use crate::rejection::rejection_for;
+use crate::rejection::rejection_for_recipient;
 use crate::required_classes::RequiredClasses;
 use crate::workflows::WorkflowHandle;
 
@@ -193,7 +193,10 @@ impl EventService {
                 batch.iter().zip(self.intake.accept(&caller, candidates).await?)
             {
                 let rejection = match &accept_outcome {
-                    AcceptOutcome::Refused(refusal) => Some(rejection_for(&refusal.errors)),
+                    AcceptOutcome::Refused(refusal) => {
+                        let id = routed_event.recipient.as_deref();
+                        Some(rejection_for_recipient(&self.loader.recipients, &rules.owner, id, &refusal.errors).await?)
+                    }
                     _ => None,
                 };
                 let outcome = EventOutcome::from_accept_outcome(routed_event, accept_outcome, foreign_events);

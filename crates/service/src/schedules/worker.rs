@@ -35,7 +35,7 @@ use super::misses::slot_misses;
 use super::trigger::ScheduledTrigger;
 use crate::background::TENANT_ROUND_BUDGET;
 use crate::deliveries::DeliveryService;
-use crate::rejection::rejection_for;
+use crate::rejection::rejection_for_recipient;
 use crate::required_classes::RequiredClasses;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
@@ -209,7 +209,7 @@ async fn run_schedule(
 /// nobody to send it to. The rejection is reported once, and the slot does not also count as missed.
 fn plan_retry_of_rejection(schedule: &Schedule, due_runs: &mut DueRuns, slot_results: &mut Vec<SlotResult>) {
     if let Some(SlotResult { run, rejection: Some(rejection), .. }) = slot_results.last()
-        && *rejection != Rejection::NoAddress
+        && !matches!(rejection, Rejection::NoAddress | Rejection::PersonRemoved)
         && run.at.since(run.slot) < RETRY_PERIOD
     {
         due_runs.next_slot = Some(run.slot);
@@ -269,6 +269,7 @@ async fn send_slots(
     let corrupt_error = || StoreError::Corrupt("invalid notification in a schedule".into());
     let node = json::parse(notification_json).map_err(|_| corrupt_error())?;
     let references = References::find([node.source()]);
+    let recipient_id = references.recipients.first().cloned();
     let recipients = if references.recipients.is_empty() {
         StoredRecipients::default()
     } else {
@@ -286,23 +287,21 @@ async fn send_slots(
     };
     let outcomes = deps.intake.accept(&caller, candidates).await?;
     let now = deps.platform.clock.now();
-    for (slot, outcome) in slots.iter().zip(&outcomes) {
-        if let AcceptOutcome::Refused(refusal) = outcome
-            && should_retry(deps, *slot, &refusal.errors).await
-        {
-            return Ok(None);
-        }
+    let mut slot_results = Vec::with_capacity(slots.len());
+    for (slot, outcome) in slots.iter().zip(outcomes) {
+        let rejection = match &outcome {
+            AcceptOutcome::Refused(refusal) if should_retry(deps, *slot, &refusal.errors).await => return Ok(None),
+            AcceptOutcome::Refused(refusal) => {
+                let (owner, id) = (caller.owner(), recipient_id.as_deref());
+                Some(rejection_for_recipient(&deps.loader.recipients, &owner, id, &refusal.errors).await?)
+            }
+            _ => None,
+        };
+        let is_new = matches!(outcome, AcceptOutcome::Created(_));
+        let run = ScheduleRun { slot: *slot, at: now, outcome: run_outcome(schedule, *slot, outcome) };
+        slot_results.push(SlotResult { is_new, rejection, run });
     }
-    let slot_results = slots.iter().zip(outcomes).map(|(slot, outcome)| SlotResult {
-        is_new: matches!(outcome, AcceptOutcome::Created(_)),
-        rejection: if let AcceptOutcome::Refused(refusal) = &outcome {
-            Some(rejection_for(&refusal.errors))
-        } else {
-            None
-        },
-        run: ScheduleRun { slot: *slot, at: now, outcome: run_outcome(schedule, *slot, outcome) },
-    });
-    Ok(Some(slot_results.collect()))
+    Ok(Some(slot_results))
 }
 
 /// Like [`send_slots`], for a schedule that notifies a topic or triggers a workflow.

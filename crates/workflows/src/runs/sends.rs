@@ -362,6 +362,11 @@ impl Sends {
             return Ok(None);
         }
         if lacks_address(&problems)
+            && self.loader.recipients.is_blocked(&send.run.trigger.state.owner(), send.run.recipient()).await?
+        {
+            return Ok(Some(self.record_result(send.run, ActionResult::Blocked)));
+        }
+        if lacks_address(&problems)
             && !recipients.has_profile(send.run.recipient())
             && let Some(check_at) = self.next_profile_check(&send)
         {

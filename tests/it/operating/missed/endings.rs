@@ -1,4 +1,4 @@
-//! The 32 ways in which a required message can end unsent, and who is told of each.
+//! The ways in which a required message can end unsent, and who is told of each.
 
 /// Each row has a scenario, the misses that the operator's statistics and metric count, and the alert that arrives.
 /// The scenario asserts what the caller is told.
@@ -33,8 +33,10 @@ endings! {
     rejected_rows:            "1 no_address, 1 row_rejected", "required_missed row_rejected";
     repeated_broadcast:       "", "";                // The caller gets the finished broadcast.
     expired_event:            "1 event_rejected", "required_missed event_rejected";
+    event_for_blocked:        "", "";                // Not wanted.
     outbox_fallback:          "1 no_provider", "required_missed no_provider";
     step_without_address:     "1 no_address", "";
+    blocked_without_address:  "1 no_address", "";    // Only for someone who is not blocked.
     step_leaves_out_channels: "1 no_provider", "required_missed no_provider";
     expired_step:             "1 too_late", "required_missed too_late";
     false_condition:          "", "";                // Not wanted.

@@ -37,9 +37,19 @@ fn start_broadcast(site: &Installation, fields: Value, rows: &Value) -> String {
 
 /// Publishes an event, waits until it is counted with `outcome`, and removes the broker.
 fn consume_event(fields: Value, outcome: &str) -> Installation {
+    consume_event_after(|_| {}, fields, outcome)
+}
+
+fn block_ann_without_address(site: &Installation) {
+    site.server.put("/v1/recipients/ann/block", &json!({"reason": "The customer has died."}));
+    site.server.put("/v1/recipients/ann", &json!({"name": "Ann"}));
+}
+
+fn consume_event_after(prepare: fn(&Installation), fields: Value, outcome: &str) -> Installation {
     let broker = RedisServer::start_default();
     let route = "[routes.paid]\ntype = 'paid'\nclass = 'receipt'\ntemplate = 'welcome'\nto.recipient = 'ann'\n";
     let site = Installation::new(&(source_config(&broker.url(), "") + route));
+    prepare(&site);
     publish(&broker.url(), [with(json!({"specversion": "1.0", "source": "/shop", "id": "1", "data": {}}), fields)]);
     let series = format!("fate=\"{outcome}\"}} 1");
     wait_until("the event is processed", TIMEOUT, || site.server.metrics().contains(&series).then_some(()));
@@ -201,6 +211,10 @@ pub(super) fn expired_event() -> Installation {
     consume_event(json!({"type": "paid", "time": in_hours(-100)}), "dead_letter")
 }
 
+pub(super) fn event_for_blocked() -> Installation {
+    consume_event_after(block_ann_without_address, json!({"type": "paid"}), "dead_letter")
+}
+
 pub(super) fn outbox_fallback() -> Installation {
     let site = Installation::new(&format!("{REAL_EMAIL}[channels.fcm]\nproviders = ['outbox']"));
     site.wait_for(&site.send(json!({"channels": ["sms"], "to": {"phone": "+12025550199"}})), "/state", "accepted");
@@ -213,6 +227,21 @@ pub(super) fn step_without_address() -> Installation {
     let site = Installation::new("");
     site.define("receipt", &[send_step(&["sms"])]);
     site.wait_for(&(site.trigger(json!({})) + "/runs"), "/data/0/steps/0/outcome", "no_address");
+    site
+}
+
+pub(super) fn blocked_without_address() -> Installation {
+    let site = Installation::with_clock("");
+    let cron = (Timestamp::now() + HOUR).strftime("%-M %-H * * *").to_string();
+    site.server.put("/v1/schedules/s", &json!({"cron": cron, "time_zone": "UTC", "notification": receipt(json!({}))}));
+    block_ann_without_address(&site);
+    site.define("receipt", &[send_step(&["email"])]);
+    site.wait_for(&(site.trigger(json!({})) + "/runs"), "/data/0/steps/0/outcome", "skipped");
+    site.clock.advance(HOUR);
+    site.wait_for("/v1/schedules/s", "/last_run/outcome", "refused");
+    // Only the second row counts.
+    let rows = json!([{"id": "1", "recipient": "ann"}, {"id": "2", "recipient": "nobody"}]);
+    site.wait_for(&start_broadcast(&site, json!({}), &rows), "/progress/refused", 2);
     site
 }
 
