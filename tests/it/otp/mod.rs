@@ -367,3 +367,14 @@ fn a_code_is_void_once_an_address_that_it_went_to_leaves_the_profile() {
         assert_eq!(check_reason(server, "f", &sent_code(server, "8", &to("fifth@example.com")), None), "ok");
     });
 }
+
+#[test]
+fn a_code_is_void_once_its_recipient_is_blocked() {
+    on_both_stores("", |server| {
+        let code = sent_code(server, "1", &code_request("ann@example.com"));
+        server.put("/v1/recipients/ann/block", &json!({"reason": "The account was taken over."}));
+        let holder = json!({"recipient": "ann", "purpose": "login"});
+        assert_eq!(server.post("/v1/codes/status", "k", &holder), json!({"tries_left": 5}));
+        assert_eq!(check_reason(server, "a", &code, None), "no_code");
+    });
+}

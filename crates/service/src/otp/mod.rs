@@ -260,12 +260,14 @@ impl OtpService {
         // Ignore spaces and hyphens, since users type the code as it is displayed: "482 913".
         let digits = entered_code.replace(|character: char| character.is_whitespace() || character == '-', "");
         let validity = CodeValidity::load(&self.platform, caller, scope).await?;
+        let is_blocked = self.loader.recipients.is_blocked(&caller.owner(), &scope.recipient).await?;
         let binding = binding.map(|text| validity.hash_of_binding(text));
         let attempt_key = derive_notification_id(caller, key, None).0;
         let check = |stored_state: &mut Option<LoginCodeState>| {
             let (state, now) = (stored_state.get_or_insert_default(), self.platform.clock.now());
             let result = validity.void_lost_codes(state).map(|()| {
                 validity.void_misdirected_codes(state, &BTreeMap::new());
+                state.void_codes(|_| is_blocked);
                 let guess_mac = validity.mac_of_guess(&digits, binding, state);
                 (state.check(attempt_key, guess_mac, &rules, now), state.take_obsolete_notifications(now))
             });
@@ -329,6 +331,8 @@ impl OtpService {
         let mut code_state: LoginCodeState = self.platform.vault.get(document_key).await?.unwrap_or_default();
         validity.void_lost_codes(&mut code_state)?;
         validity.void_misdirected_codes(&mut code_state, &BTreeMap::new());
+        let is_blocked = self.loader.recipients.is_blocked(&caller.owner(), &scope.recipient).await?;
+        code_state.void_codes(|_| is_blocked);
         Ok(code_state.status(&(self.platform.policy)().login_code_rules, self.platform.clock.now()))
     }
 
