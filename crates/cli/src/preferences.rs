@@ -179,7 +179,11 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
             let hours = (period != "off").then(|| json!({"start": start, "end": end, "time_zone": time_zone}));
             patch(json!({"quiet_hours": hours})).await
         }
-        PreferencesCommand::Show(_) => get().await?.print(context, "preferences", to_text),
+        PreferencesCommand::Show(_) => {
+            let response = get().await?;
+            super::recipients::block::mention_block(&client, recipient).await;
+            response.print(context, "preferences", to_text)
+        }
         PreferencesCommand::Set(args) => {
             let response = client.call(&Request::from_path(Method::PATCH, &path).json(&args.to_patch())).await?;
             response.error_for_status_with_flags(&|_| args.argument_label())?.print(context, "preferences", to_text)

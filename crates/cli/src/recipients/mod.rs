@@ -1,6 +1,6 @@
 //! The `recipients` command: lists, shows, blocks and imports stored recipients.
 
-mod block;
+pub(crate) mod block;
 mod conventions;
 mod destinations;
 mod import;
@@ -75,7 +75,9 @@ pub async fn run(context: &CommandContext, command: &RecipientsCommand) -> anyho
             })
         }
         RecipientsCommand::Show { recipient, server } => {
-            let response = connect(server)?.get(&format!("/v1/recipients/{}", path_segment(recipient))).await?;
+            let client = connect(server)?;
+            let response = client.get(&format!("/v1/recipients/{}", path_segment(recipient))).await?;
+            block::mention_block(&client, recipient).await;
             print_json(&response.error_for_status()?.body)?;
             Ok(Exit::Ok)
         }
