@@ -1,10 +1,12 @@
 //! Blocking a recipient, and the reason that is given when people share an address.
 
+use belfry_client::Client;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use crate::server::{LiveServer, on_both_stores};
+use crate::maintenance::run_cli;
+use crate::server::{KEY, LiveServer, on_both_stores};
 
 const CONFIG: &str = "[http]\npublic_url = 'https://notify.example.com'\n\
     [channels.inbox]\nproviders = ['bell']\n[providers.bell]\nkind = 'inbox'\n[outbox]\nfallback = true\n";
@@ -33,6 +35,13 @@ fn send(server: &LiveServer, key: &str, class: &str, to: &Value, channels: &[&st
 
 fn email_reason(server: &LiveServer, key: &str, class: &str, to: &Value) -> String {
     send(server, key, class, to, &["email"]).remove(0)
+}
+
+fn unsubscribe_by_link(server: &LiveServer, to: &Value) {
+    email_reason(server, "first", "marketing", to);
+    let email = server.get("/v1/outbox")["messages"][0].to_string();
+    let path = email[email.find("/u/").unwrap()..].split(['>', '"', '\\']).next().unwrap();
+    assert_eq!(server.post_callback(path, ("accept", "*/*"), "List-Unsubscribe=One-Click".into()), 200);
 }
 
 #[test]
@@ -115,10 +124,7 @@ fn an_unsubscribe_at_a_shared_address_is_not_blamed_on_the_other_person() {
     on_both_stores(CONFIG, |server| {
         store_couple(server);
         let [ann, bob] = ["ann", "bob"].map(|id| json!({"recipient": id}));
-        email_reason(server, "first", "marketing", &ann);
-        let email = server.get("/v1/outbox")["messages"][0].to_string();
-        let path = email[email.find("/u/").unwrap()..].split(['>', '"', '\\']).next().unwrap();
-        assert_eq!(server.post_callback(path, ("accept", "*/*"), "List-Unsubscribe=One-Click".into()), 200);
+        unsubscribe_by_link(server, &ann);
 
         let prefix = "Suppressed: the address was unsubscribed from this type of message (";
         let assert_detail = |key: &str, to: &Value, detail: &str| {
@@ -130,4 +136,41 @@ fn an_unsubscribe_at_a_shared_address_is_not_blamed_on_the_other_person() {
         server.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
         assert_detail("moved", &ann, "carried over from another address");
     });
+}
+
+#[test]
+fn an_opt_in_at_a_shared_address_does_not_undo_the_other_persons_unsubscribe() {
+    on_both_stores(CONFIG, |server| {
+        store_couple(server);
+        let [ann, bob] = ["ann", "bob"].map(|id| json!({"recipient": id}));
+        unsubscribe_by_link(server, &ann);
+        let opt_in = json!({"category": "marketing", "channel": "email"});
+        server.post("/v1/preferences/bob/resubscribe", "-", &opt_in);
+        assert!(email_reason(server, "bob", "marketing", &bob).contains("outbox"));
+        assert!(email_reason(server, "ann", "marketing", &ann).starts_with("Suppressed"));
+        server.post("/v1/preferences/ann/resubscribe", "-", &opt_in);
+        for (key, to) in [("ann-again", &ann), ("bob-again", &bob)] {
+            assert!(email_reason(server, key, "marketing", to).contains("outbox"), "{key}");
+        }
+    });
+}
+
+#[test]
+fn the_cli_and_the_rust_client_block_and_unblock() {
+    let server = LiveServer::start(Runtime::new().unwrap(), "", &[]);
+    store_couple(&server);
+    let client = Client::builder(&server.url(), KEY).build().unwrap();
+    server.runtime.block_on(client.block_recipient("bob", "Fraud")).unwrap();
+    assert!(run_cli(&server, &["recipients", "blocked", "bob"]).1.ends_with("Reason: Fraud\n"));
+    for command in ["recipients", "preferences"] {
+        assert!(run_cli(&server, &[command, "show", "bob"]).2.contains("bob is blocked since"), "{command}");
+    }
+    server.runtime.block_on(client.unblock_recipient("bob")).unwrap();
+    assert_eq!(run_cli(&server, &["recipients", "show", "bob"]).2, "");
+
+    for (id, is_unknown) in [("ann", false), ("anne", true)] {
+        let (code, _, stderr) = run_cli(&server, &["recipients", "block", id, "--reason", "Fraud"]);
+        assert_eq!((code, stderr.contains("No recipient is stored")), (0, is_unknown), "{id}");
+        assert_eq!(server.runtime.block_on(client.recipient_block(id)).unwrap()["blocked"], true);
+    }
 }

@@ -91,7 +91,7 @@ impl PreferenceService {
         Ok(suppressions)
     }
 
-    async fn load_profile(&self, scope: &PreferenceScope) -> Result<Profile> {
+    pub(super) async fn load_profile(&self, scope: &PreferenceScope) -> Result<Profile> {
         if scope.recipient.is_none() {
             return Ok(Profile::default());
         }

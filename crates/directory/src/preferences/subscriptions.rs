@@ -76,6 +76,9 @@ impl PreferenceService {
                 }
             }
         }
+        if channel == ChannelKind::Email && !entries.is_empty() {
+            self.keep_other_holders_unsubscribed(scope, kind.category, &entries).await?;
+        }
         let store = &self.suppressions;
         let covers_others = snapshot.has_categories(kind.category);
         let exception = Resubscription { category: kind.category.to_owned(), brand: scope.workspace.clone() };
