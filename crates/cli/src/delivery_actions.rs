@@ -2,6 +2,7 @@
 //! first, explains what it will do, and sends an idempotency key so that repeating the command has no further effect.
 
 use belfry_api::notifications::view::{DeliveryView, NotificationView};
+use belfry_domain::ChannelKind;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
@@ -64,8 +65,10 @@ enum ResolvedState {
 pub async fn redrive(context: &CommandContext, args: &RedriveArgs) -> anyhow::Result<Exit> {
     let action = DeliveryAction::prepare(context, &args.act).await?;
     let send_number = args.after_send.unwrap_or(action.delivery.send);
-    let explanation =
-        format!("Redrive requeues the delivery as send {send_number}, with the same message and the same key.");
+    let explanation = format!(
+        "Redrive requeues the delivery as send {send_number}, with the same message and the same key.{}",
+        action.address_note()
+    );
     action.execute(context, "redrive", &explanation, json!({ "after_send": send_number })).await
 }
 
@@ -78,8 +81,10 @@ pub async fn send_again(context: &CommandContext, args: &SendAgainArgs) -> anyho
     } else {
         "No earlier copy is known to have arrived."
     };
-    let explanation =
-        format!("Send again creates send {next_send_number}: a new message to the same address. {duplicate_warning}");
+    let explanation = format!(
+        "Send again creates send {next_send_number} as a new message. {duplicate_warning}{}",
+        action.address_note()
+    );
     if !args.yes {
         let message = format!("{}\n{explanation}\nAdd --yes to confirm.", action.describe_delivery());
         return Err(CommandError::new(Exit::Usage, message).into());
@@ -136,6 +141,15 @@ impl DeliveryAction {
         let address_suffix =
             if delivery.address.is_empty() { String::new() } else { format!(" to {}", delivery.address) };
         format!("{}, {}{address_suffix}: {}. {}", delivery.id, delivery.channel, delivery.state, delivery.reason)
+    }
+
+    fn address_note(&self) -> &'static str {
+        if self.delivery.channel.parse().is_ok_and(ChannelKind::has_profile_address) {
+            "\nIf the message follows its recipient's profile, as a receipt does, it goes to the address that the profile \
+             has now. `belfry recipients show` prints that address."
+        } else {
+            ""
+        }
     }
 
     async fn execute(
