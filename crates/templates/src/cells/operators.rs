@@ -61,8 +61,12 @@ pub(super) fn register(env: &mut Environment<'static>) {
     add_type_test(env, "integer", tests::is_integer);
     add_type_test(env, "float", tests::is_float);
     add_type_test(env, "boolean", tests::is_boolean);
-    add_type_test(env, "true", tests::is_true);
-    add_type_test(env, "false", tests::is_false);
+    for (name, test) in [("true", tests::is_true as fn(&Value) -> bool), ("false", tests::is_false)] {
+        env.add_test(name, move |state: &State, value: Value| {
+            let value = attributes::with_flag_meaning(state, value);
+            BoundCells::from_state(state).map(|cells| test(&typed_value(&cells, &value)))
+        });
+    }
 }
 
 /// Returns the name of the conversion filter to apply to `filter`'s input, if any. `has_base` says whether the filter

@@ -6,6 +6,8 @@ use minijinja::machinery::parse_expr;
 
 /// Replaces the engine's filter of this name, for which all text is true.
 pub(super) const FLAG_FILTER: &str = "bool";
+/// Converts only a word for true or false. It precedes the tests `is true` and `is false`.
+pub(super) const FLAG_WORD_FILTER: &str = "checked_flag_word";
 
 /// One place where a condition reads an attribute.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,14 +76,25 @@ pub(super) fn with_flag_filters(condition: &str) -> String {
     if condition.contains("attributes")
         && let Ok(expression) = parse_expr(condition)
     {
-        let flags = find_flags(&expression, true).into_iter().filter(|flag| is_attribute_text(flag));
-        offsets.extend(flags.map(|flag| flag.span().end_offset as usize));
+        let flags = find_flags(&expression, true).into_iter().map(|flag| (flag, FLAG_FILTER));
+        let tested = find_tested_flags(&expression).into_iter().map(|flag| (flag, FLAG_WORD_FILTER));
+        let attributes = flags.chain(tested).filter(|(flag, _)| is_attribute_text(flag));
+        offsets.extend(attributes.map(|(flag, filter)| (flag.span().end_offset as usize, filter)));
     }
     offsets.sort_unstable();
-    for offset in offsets.into_iter().rev().filter(|offset| condition.is_char_boundary(*offset)) {
-        text.insert_str(offset, &format!("|{FLAG_FILTER} "));
+    for (offset, filter) in offsets.into_iter().rev().filter(|(offset, _)| condition.is_char_boundary(*offset)) {
+        text.insert_str(offset, &format!("|{filter} "));
     }
     text
+}
+
+/// Returns the operands of `is true` and `is false`.
+fn find_tested_flags<'e, 's>(expression: &'e Expr<'s>) -> Vec<&'e Expr<'s>> {
+    let own = match expression {
+        Expr::Test(test) if matches!(test.name, "true" | "false") => Some(&test.expr),
+        _ => None,
+    };
+    children(expression).into_iter().flat_map(find_tested_flags).chain(own).collect()
 }
 
 /// Returns the operands of which only the truth matters, and not the value. `is_flag` says that of `expression`.

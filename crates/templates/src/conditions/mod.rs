@@ -51,6 +51,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     env.add_filter(attributes::FLAG_FILTER, |value: Value| {
         meanings::to_flag(&value).unwrap_or_else(|| value.is_true())
     });
+    env.add_filter(attributes::FLAG_WORD_FILTER, |value: Value| meanings::to_flag(&value).map_or(value, Value::from));
     env
 });
 

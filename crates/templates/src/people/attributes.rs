@@ -56,6 +56,13 @@ pub fn register(env: &mut Environment<'static>) {
     env.add_test(FLAG_FILTER, |state: &State, value: Value| empty_if_false(state, value, to_flag).is_true());
     env.add_filter(FALLBACK_FILTER, |state: &State, value: Value| empty_if_false(state, value, to_boolean));
     env.add_filter(EQUALITY_FILTER, apply_equality);
+    env.add_test("true", |state: &State, value: Value| tests::is_true(&with_flag_meaning(state, value)));
+    env.add_test("false", |state: &State, value: Value| tests::is_false(&with_flag_meaning(state, value)));
+}
+
+/// Converts an attribute that is a word for true or false, and returns any other value as it is.
+pub fn with_flag_meaning(state: &State, value: Value) -> Value {
+    to_flag(&value).filter(|_| is_attribute(state, &value)).map_or(value, Value::from)
 }
 
 fn empty_if_false(state: &State, value: Value, parse: fn(&Value) -> Option<bool>) -> Value {
