@@ -171,7 +171,10 @@ impl NameWords {
         let is_verb = matches!(&self.0[..], [.., before, last] if last == "text" && is_wish && !has_hint(before));
         let is_fact = self.has(FACTS) || matches!(&self.0[..], [first, _] if first == "has");
         if !may_name_messages || (is_fact && !is_wish) {
-            return None;
+            // A request such as `Take me off the list` or `Stop` leaves out what it is about.
+            let is_request = self.contains("me") || refusal_count == self.0.len();
+            let is_about_a_list = self.contains("list") && self.contains("from");
+            return (is_request || is_about_a_list).then_some(Format::UnclearFlag);
         } else if self.is_detail() && !is_verb {
             // A form's question can end in any word.
             return (self.0.len() > 4).then_some(Format::UnclearFlag);
