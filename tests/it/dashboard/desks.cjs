@@ -140,6 +140,12 @@ async function codes({ api, send, page, until, open, sees, enter, act, picture }
   await api("POST", "/v1/codes", { recipient: "ida", purpose: "login", to: { phone: "+46701234567" } });
   await enter("Recipient, phone", "ida");
   await sees("Blocked: ");
+
+  await api("PUT", "/v1/recipients/hal/block", { reason: "The account was taken over." });
+  await enter("Recipient, phone", "hal");
+  await sees("Gets no codes");
+  await sees("The account was taken over.");
+  await picture("code-desk-blocked");
 }
 
 async function orders({ url, api, send, page, until, open, sees, choose, confirm, picture }) {

@@ -11,7 +11,14 @@
   import Time from "../../ui/Time.svelte";
   import type { CodeHolder, CodeStatus } from "./lookup";
 
-  let { holder, status, latest }: { holder: CodeHolder; status: CodeStatus; latest: Notification } = $props();
+  interface Props {
+    holder: CodeHolder;
+    status: CodeStatus;
+    latest: Notification;
+    isBlocked: boolean;
+  }
+
+  let { holder, status, latest, isBlocked }: Props = $props();
 
   const wasTried = (name: string) =>
     latest.deliveries.some(({ channel, attempts }) => groupOf(channel) === name && attempts);
@@ -31,9 +38,13 @@
 
 <Card title="{holder.recipient}, for “{holder.purpose}”">
   {#snippet actions()}
-    <Badge tone={status.locked_until || status.capped_until ? "warning" : "success"}>
-      {status.locked_until ? "Locked" : status.capped_until ? "Too many requests" : "Can request a code"}
-    </Badge>
+    {#if isBlocked}
+      <Badge tone="danger">Gets no codes</Badge>
+    {:else}
+      <Badge tone={status.locked_until || status.capped_until ? "warning" : "success"}>
+        {status.locked_until ? "Locked" : status.capped_until ? "Too many requests" : "Can request a code"}
+      </Badge>
+    {/if}
   {/snippet}
   <dl class="facts">
     <dt>Code valid until</dt>

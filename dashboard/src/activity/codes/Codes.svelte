@@ -2,6 +2,7 @@
 <script lang="ts">
   import KeyRound from "@lucide/svelte/icons/key-round";
   import SearchX from "@lucide/svelte/icons/search-x";
+  import BlockNotice from "../../recipients/BlockNotice.svelte";
   import CapUsage from "../../recipients/CapUsage.svelte";
   import SuppressionTable from "../../recipients/SuppressionTable.svelte";
   import { link, router } from "../../shell/router.svelte";
@@ -45,13 +46,14 @@
   {#key submitted}
     {const { who, purpose } = $derived(submitted)}
     <Load from={() => lookUpCodes(who, purpose)} every={5}>
-      {#snippet children({ rows, latest, holder, status, sms, suppressions })}
+      {#snippet children({ rows, latest, holder, status, block, sms, suppressions })}
+        {#if block}<BlockNotice id={holder.recipient} {block} />{/if}
         {#if suppressions.length}
           <Card plain title="This address is suppressed"><SuppressionTable rows={suppressions} /></Card>
         {/if}
         {#if latest && status}
           <div class="halves">
-            <CodeStatusCard {holder} {status} {latest} />
+            <CodeStatusCard {holder} {status} {latest} isBlocked={!!block} />
             <ProviderCheck {latest} {sms} />
           </div>
           <Card plain title="Requested codes"><NotificationTable {rows} label="Codes" /></Card>

@@ -1,7 +1,7 @@
 // Gathers what is known about one person's one-time codes. The codes themselves are never read.
 import { get, request, type Page } from "../../api/client";
 import { searchNotifications, type Notification } from "../../api/notifications";
-import { findSuppressions } from "../../api/recipients";
+import { findSuppressions, readRecipient } from "../../api/recipients";
 
 /** Whose codes, and for what. */
 export interface CodeHolder {
@@ -72,10 +72,12 @@ export async function lookUpCodes(who: string, purpose: string) {
     recipient: latest?.recipient ?? who,
     purpose: purpose || String(latest?.metadata?.purpose ?? "login"),
   };
-  const [status, sms, suppressions] = await Promise.all([
+  const [status, person, sms, suppressions] = await Promise.all([
     latest && request<CodeStatus>("POST", "/v1/codes/status", { body: holder }),
+    latest && readRecipient(holder.recipient),
     reportOnSms(rows),
     findSuppressions(who),
   ]);
-  return { rows, latest, holder, status, sms, suppressions };
+  const block = person?.block?.blocked ? person.block : undefined;
+  return { rows, latest, holder, status, block, sms, suppressions };
 }
