@@ -1,8 +1,8 @@
 //! Admission checks, run at accept and again before every provider call on the data read after the claim.
 //!
 //! The order is fixed, so the reported reason is the same whenever several apply: expiry, cancellation, a newer
-//! version, a block, suppression, preferences, pauses, quiet hours; then the provider's rate limit; then caps. Cap reservations
-//! are the last step before the call (for at-most-once classes, before the delivery is marked attempted).
+//! version, a block, suppression, preferences, pauses, quiet hours; then the provider's rate limit; then caps. Cap
+//! reservations are the last step before the call (for at-most-once classes, before the delivery is marked attempted).
 
 use std::time::Duration;
 
