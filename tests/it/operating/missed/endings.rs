@@ -1,4 +1,4 @@
-//! The ways in which a required message can end unsent, and who is told of each.
+//! The cases in which a required message is not sent, and how each is reported.
 
 /// Each row has a scenario, the misses that the operator's statistics and metric count, and the alert that arrives.
 /// The scenario asserts what the caller is told.
