@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use belfry_domain::{Key, UnixMs};
 use futures::FutureExt as _;
@@ -28,6 +29,9 @@ pub type Result<T> = std::result::Result<T, StoreError>;
 
 /// Maximum number of attempts at a compare-and-set that keeps losing to other writers.
 pub const MAX_WRITE_ATTEMPTS: usize = 32;
+
+/// The delay before each repeat of a transaction that has misses to report and whose result is unknown.
+const CONFIRMATION_DELAYS_MS: [u64; 6] = [0, 20, 50, 100, 300, 500];
 
 pub trait Record: Clone + Send {
     fn encode(&self) -> Vec<u8>;
@@ -142,6 +146,41 @@ impl Records {
 
     /// Commits independent changes, and returns one result each.
     pub async fn commit(&self, changes: Vec<Change>) -> Result<Vec<CommitResult>> {
+        let mut unconfirmed = Vec::new();
+        let results = self.commit_chunks(changes, &mut unconfirmed).await;
+        if !unconfirmed.is_empty() {
+            self.confirm_misses(unconfirmed).boxed().await;
+        }
+        results
+    }
+
+    /// Repeats changes whose result is unknown, and reports the misses of those that are stored. Nobody else would,
+    /// because the next worker finds the work done.
+    async fn confirm_misses(&self, mut changes: Vec<Change>) {
+        for delay_ms in CONFIRMATION_DELAYS_MS {
+            self.clock.sleep_until(self.clock.monotonic() + Duration::from_millis(delay_ms)).await;
+            let transactions =
+                Vec::from_iter(changes.iter().take(MAX_RECORDS_PER_CALL).map(|change| change.transaction.clone()));
+            let mut results = self.store.commit_records(transactions).await.unwrap_or_default().into_iter();
+            for change in std::mem::take(&mut changes) {
+                match results.next() {
+                    Some(CommitResult::Done) => self.telemetry.report_misses(change.misses),
+                    Some(CommitResult::Conflict) => {}
+                    Some(CommitResult::Unavailable) | None => changes.push(change),
+                }
+            }
+            if changes.is_empty() {
+                return;
+            }
+        }
+    }
+
+    /// Adds to `all_unconfirmed` the changes that have misses and an unknown result.
+    async fn commit_chunks(
+        &self,
+        changes: Vec<Change>,
+        all_unconfirmed: &mut Vec<Change>,
+    ) -> Result<Vec<CommitResult>> {
         let mut results = Vec::with_capacity(changes.len());
         let mut remaining = changes.into_iter();
         loop {
@@ -154,7 +193,17 @@ impl Records {
                 return Ok(results);
             }
             let written_heads = earliest_due_times(&transactions);
-            let chunk_results = self.commit_transactions(transactions).await?;
+            let mut unconfirmed = BTreeMap::new();
+            for (index, (_, misses)) in events.iter().enumerate().filter(|(_, (_, misses))| !misses.is_empty()) {
+                let transaction = transactions[index].clone();
+                unconfirmed.insert(index, Change { transaction, events: Vec::new(), misses: misses.clone() });
+            }
+            let reply = self.commit_transactions(transactions).await;
+            if let Ok(chunk_results) = &reply {
+                unconfirmed.retain(|index, _| chunk_results.get(*index) == Some(&CommitResult::Unavailable));
+            }
+            all_unconfirmed.extend(unconfirmed.into_values());
+            let chunk_results = reply?;
             if chunk_results.len() != events.len() {
                 return Err(StoreError::Corrupt("the store did not answer every transaction".into()));
             }
