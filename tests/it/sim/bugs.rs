@@ -104,6 +104,24 @@ pub enum Bug {
     OutdatedProfileIsUsed,
     /// Lets the mirror's versions stand still while the clock is behind them.
     VersionsStopWithClock,
+    /// Gives up a replayed erasure that found a delivery in flight.
+    ErasureNotFinished,
+    /// Leaves pauses out of the mirror.
+    PausesNotMirrored,
+    /// Leaves the stored settings out of the mirror.
+    SettingsNotMirrored,
+    /// Keeps a node's cached pauses and settings after a replay.
+    CachesNotRefreshed,
+    /// Lets a message wait past its expiry for as long as a pause or a rate limit holds it.
+    HeldNeverExpires,
+    /// Does not report a required message that has expired.
+    ExpiredNotReported,
+    /// Does not report a required message that was parked.
+    ParkedNotReported,
+    /// Reports a step without an address although its run has reached the person on another channel.
+    FallbackIgnored,
+    /// Reports a held message as expired although its recipient was blocked.
+    BlockIgnoredAtExpiry,
 }
 
 impl Bug {
@@ -120,10 +138,10 @@ impl Bug {
     /// that its test prints with `--no-capture`.
     const fn first_seed(self) -> u64 {
         match self {
-            Self::VersionsStopWithClock => 1,
+            Self::ErasureNotFinished | Self::VersionsStopWithClock => 1,
             Self::HoldFromReplay | Self::NoHoldAfterRestore | Self::RestoredWaitGoesOn => 2,
             Self::ErasureNotReplayed => 3,
-            Self::ReplacedWithoutCommit | Self::UnmarkedItems | Self::WorkBeforeReplay => 5,
+            Self::ParkedNotReported | Self::ReplacedWithoutCommit | Self::UnmarkedItems | Self::WorkBeforeReplay => 5,
             Self::SequenceWrittenWithoutVersionCheck => 6,
             Self::RunWrittenWithoutVersionCheck => 7,
             Self::FanOutAdvancedFirst | Self::ReservationPerAttempt => 8,

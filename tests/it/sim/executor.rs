@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
+use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
@@ -47,6 +48,8 @@ struct ExecutorState {
     /// Crashes that `take_crashed` has not returned yet.
     crashed_nodes: Vec<NodeId>,
     down_nodes: BTreeSet<NodeId>,
+    crash_times: Vec<(NodeId, MonotonicTime)>,
+    sorts_ready_tasks: bool,
 }
 
 /// Handle to the executor, shared by everything in a run.
@@ -68,11 +71,19 @@ impl Sim {
             crash_before_poll: BTreeMap::new(),
             crashed_nodes: Vec::new(),
             down_nodes: BTreeSet::new(),
+            crash_times: Vec::new(),
+            sorts_ready_tasks: false,
         };
         Self {
             state: Arc::new(Mutex::new(state)),
             wake_queue: Arc::new(WakeQueue { woken_task_ids: Mutex::new(Vec::new()) }),
         }
+    }
+
+    /// Makes scheduling independent of the order of wake-ups. A run needs this if several tasks wait on one of Tokio's
+    /// `watch` channels, which wakes them in a random order. It changes what each seed does.
+    pub fn ignore_wake_order(&self) {
+        self.state.lock().unwrap().sorts_ready_tasks = true;
     }
 
     pub fn now(&self) -> MonotonicTime {
@@ -116,6 +127,10 @@ impl Sim {
     /// Returns the nodes that crashed since the last call.
     pub fn take_crashed(&self) -> Vec<NodeId> {
         std::mem::take(&mut self.state.lock().unwrap().crashed_nodes)
+    }
+
+    pub fn has_crashed_during(&self, node: NodeId, period: RangeInclusive<MonotonicTime>) -> bool {
+        self.state.lock().unwrap().crash_times.iter().any(|(crashed, at)| *crashed == node && period.contains(at))
     }
 
     pub fn poll_count(&self, node: NodeId) -> u64 {
@@ -179,6 +194,9 @@ impl Sim {
                 ready_task_ids.push(id);
             }
         }
+        if self.state.lock().unwrap().sorts_ready_tasks {
+            ready_task_ids.sort_unstable();
+        }
     }
 
     /// Counts the poll, and returns whether the node must crash instead of being polled.
@@ -195,6 +213,8 @@ impl Sim {
         let mut dropped_tasks: Vec<_> = task_ids.iter().filter_map(|id| tasks.remove(id)).collect();
         {
             let mut state = self.state.lock().unwrap();
+            let now = state.now;
+            state.crash_times.push((node, now));
             state.crashed_nodes.push(node);
             state.down_nodes.insert(node);
             state.crash_before_poll.remove(&node);

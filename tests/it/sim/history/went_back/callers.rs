@@ -19,7 +19,7 @@ use super::cluster::Cluster;
 use crate::sim::bugs::Bug;
 use crate::sim::scenario::owner;
 
-fn caller() -> Caller {
+pub fn caller() -> Caller {
     Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() }
 }
 

@@ -6,20 +6,17 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
-use belfry_core::history_status::RedisLoss;
 use belfry_core::last_loss::LastLoss;
 use belfry_core::loss_gate::LossGate;
 use belfry_core::message::{OutgoingMessage, RenderedContent};
 use belfry_core::policy::Policy;
-use belfry_core::ports::changes::CompletedErasure;
 use belfry_core::ports::history::LiveRecordStore as _;
 use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_core::ports::renderer::{MessageRenderError, MessageRenderer, RenderedMessage};
-use belfry_core::records::Result;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::outcome::DuplicateProtection;
-use belfry_domain::{Delivery, NotificationId, Outcome, Reason, ReasonCode, UnixMs};
-use belfry_history::catch_up::{CatchUp, CatchUpTarget, Replayer};
+use belfry_domain::{Class, Delivery, NotificationId, Outcome, Reason, ReasonCode};
+use belfry_history::catch_up::{CatchUp, Replayer};
 use belfry_history::memory::MemoryHistory;
 use belfry_history::mirror::{Mirror, MirrorDeps};
 use belfry_history::{ChangeLog, CombinedStore, Mover};
@@ -28,11 +25,13 @@ use belfry_service::{ServiceOptions, Services};
 use belfry_templates::inputs::RenderInputs;
 use tokio::sync::watch;
 
+use super::features::Features;
 use super::mirror_source::FaultyMirrorSource;
+use super::operator::{ERASED_PERSON, PAUSED_CLASS};
 use super::{Plan, Rule, SimRedis};
 use crate::sim::accept_path::AcceptPath;
 use crate::sim::bugs::Bug;
-use crate::sim::executor::{NodeId, WORLD};
+use crate::sim::executor::{NodeId, Sim, WORLD};
 use crate::sim::faulty_store::FaultyStore;
 use crate::sim::history::cluster::new_combined_store;
 use crate::sim::history::faulty_history::FaultyHistory;
@@ -40,7 +39,7 @@ use crate::sim::scenario::{RunPlan, SimRun};
 use crate::sim::timing_regressions;
 use crate::sim::workflows::cluster::expect_ready;
 
-const SECRET: &[u8; 32] = &[7; 32];
+pub const SECRET: &[u8; 32] = &[7; 32];
 const MOVE_AFTER: Duration = Duration::from_secs(60);
 const RETENTION: Duration = Duration::from_secs(15 * 24 * 3_600);
 
@@ -54,6 +53,7 @@ pub struct Mail {
 
 /// Renders mail, and is the provider that always accepts it.
 struct Mailer {
+    sim: Sim,
     vault: Arc<Vault>,
     sent: Mutex<Vec<Mail>>,
 }
@@ -64,6 +64,7 @@ pub struct Cluster {
     pub redis: Arc<SimRedis>,
     pub rows: Arc<MemoryHistory>,
     pub broken_rules: Mutex<BTreeSet<Rule>>,
+    pub features: Mutex<BTreeMap<NodeId, Arc<Features>>>,
     mailer: Arc<Mailer>,
     /// The nodes that have finished starting.
     serving: Mutex<BTreeMap<NodeId, AcceptPath>>,
@@ -71,17 +72,25 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn start(plan: Plan) -> Arc<Self> {
-        let run =
+        let mut run =
             SimRun::new(RunPlan { bug: plan.bug, ..timing_regressions::plan(plan.seed, plan.node_count, Vec::new()) });
+        run.classes.insert(PAUSED_CLASS.into(), Class { name: PAUSED_CLASS.into(), ..run.classes["receipt"].clone() });
+        // A replay that refreshes the pauses wakes two workers.
+        run.world.sim.ignore_wake_order();
         expect_ready(StoreFormat::initialize(&*run.store));
         run.store.enable_change_log();
-        let mailer = Arc::new(Mailer { vault: run.node_accept_path(WORLD).vault, sent: Mutex::default() });
+        let mailer = Arc::new(Mailer {
+            sim: run.world.sim.clone(),
+            vault: run.node_accept_path(WORLD).vault,
+            sent: Mutex::default(),
+        });
         let cluster = Arc::new(Self {
             plan,
             redis: SimRedis::new(&run),
             run,
             rows: Arc::default(),
             broken_rules: Mutex::default(),
+            features: Mutex::default(),
             mailer,
             serving: Mutex::default(),
         });
@@ -143,6 +152,7 @@ impl Cluster {
         let policy = Arc::new(policy);
         self.run.start_node_with(node, |deps| {
             deps.deliveries = store.clone();
+            deps.pauses = self.features.lock().unwrap()[&node].pauses.clone();
             deps.vault = Some(self.mailer.vault.clone());
             deps.renderer = self.mailer.clone();
             deps.policy = watch::channel(policy.clone()).1;
@@ -184,10 +194,12 @@ impl Cluster {
             encryption_keys: "",
             tombstone_retention: RETENTION,
         }));
+        let features = Features::new(self, live, &store);
+        self.features.lock().unwrap().insert(node, features.clone());
         let replayer = Replayer {
             change_log: change_log.clone(),
             mirror: Some(mirror.clone()),
-            target: self.redis.clone(),
+            target: features,
             vault: vault.clone(),
             suppressions: inner.clone(),
             preferences: inner.clone(),
@@ -216,36 +228,9 @@ impl Cluster {
     }
 }
 
-/// The script has no erasures, runs, pauses or settings.
-#[async_trait]
-impl CatchUpTarget for SimRedis {
-    async fn replay_erasure(&self, _: &CompletedErasure, _: bool) -> Result<bool> {
-        unreachable!()
-    }
-
-    async fn replay_record_erasure(&self, _: &CompletedErasure) -> Result<bool> {
-        unreachable!()
-    }
-
-    async fn hold_runs(&self, _: UnixMs, _: RedisLoss) -> Result<()> {
-        if self.bug == Some(Bug::HoldFromReplay) {
-            self.sql(|db| db.execute("UPDATE meta SET value = ?1 WHERE key = 'hold'", [self.world.now().0]));
-        }
-        Ok(())
-    }
-
-    async fn refresh_caches(&self) -> Result<()> {
-        Ok(())
-    }
-}
-
 #[async_trait]
 impl MessageRenderer for Mailer {
-    async fn render(
-        &self,
-        delivery: &Delivery,
-        json: &str,
-    ) -> std::result::Result<RenderedMessage, MessageRenderError> {
+    async fn render(&self, delivery: &Delivery, json: &str) -> Result<RenderedMessage, MessageRenderError> {
         let inputs: RenderInputs = serde_json::from_str(json).unwrap();
         let text =
             inputs.code.and_then(|code| self.vault.open_token(delivery.notification.0, &code)).unwrap_or_default();
@@ -281,6 +266,10 @@ impl Provider for Mailer {
             to: outgoing.address.0.replace("@example.com", ""),
             text: text.clone(),
         });
+        if outgoing.address.0.starts_with(ERASED_PERSON) {
+            // Keeps the delivery in flight during the snapshot.
+            self.sim.sleep(Duration::from_secs(1)).await;
+        }
         Outcome::Accepted { provider_ref: None, reason: Reason::new(ReasonCode::Ok) }
     }
 }

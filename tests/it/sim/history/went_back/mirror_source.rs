@@ -1,15 +1,19 @@
-//! A model of `mirror.lua` with one partition, whose entries are the profiles and the collapse versions.
+//! A model of `mirror.lua` with one partition, whose entries are the profiles, the collapse versions, the pauses and
+//! the settings.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_admin::settings::StoredSettings;
 use belfry_core::ports::changes::without_change_log;
 use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::ports::documents::{DocumentPart, DocumentStore as _, version_stamp};
 use belfry_core::ports::mirror::{
     MirrorBatch, MirrorEntry, MirrorRead, MirrorSource, MirrorState, PartitionLoss, PartitionProgress,
 };
+use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore as _};
 use belfry_core::ports::recipients::RecipientStore as _;
 use belfry_core::records::Result;
 use belfry_domain::Key;
@@ -20,6 +24,8 @@ use crate::sim::bugs::Bug;
 use crate::sim::faulty_store::FaultyStore;
 use crate::sim::scenario::owner;
 use crate::sim::workflows::cluster::expect_ready;
+
+const SETTINGS_ENTRY: &str = "settings";
 
 #[derive(Clone, Default)]
 pub struct Partition {
@@ -76,7 +82,21 @@ impl SimRedis {
             let stored = expect_ready(self.store.get_recipient(&owner(), name));
             values.extend(stored.map(|stored| (name.to_owned(), serde_json::to_vec(&stored.profile).unwrap())));
         }
+        if self.bug != Some(Bug::PausesNotMirrored) {
+            let pauses = expect_ready(self.store.list_pauses());
+            values.extend(pauses.iter().map(|pause| (pause.id().to_string(), serde_json::to_vec(pause).unwrap())));
+        }
+        let settings = self.sealed_settings();
+        if !settings.is_empty() && self.bug != Some(Bug::SettingsNotMirrored) {
+            values.insert(SETTINGS_ENTRY.into(), settings);
+        }
         values
+    }
+
+    fn sealed_settings(&self) -> Vec<u8> {
+        expect_ready(async {
+            self.store.get_documents(vec![StoredSettings::key().key], DocumentPart::Whole).await.remove(0)
+        })
     }
 
     pub(super) fn track_writes(&self, partition: &mut Partition) {
@@ -98,9 +118,19 @@ impl SimRedis {
             "INSERT INTO collapse_groups (grp, newest, kept_until) VALUES (?1, CAST(?2 AS INTEGER), 1 << 60)
             ON CONFLICT (grp) DO UPDATE SET newest = max(newest, excluded.newest)";
         let name = String::from_utf8(name).unwrap();
+        let is_pause = name.starts_with(PauseId::PREFIX);
+        let is_collapse_group = !is_pause && name != SETTINGS_ENTRY && !PEOPLE.contains(&name.as_str());
         match value {
-            _ if !PEOPLE.contains(&name.as_str()) => drop(self.sql(|db| db.execute(RAISE, (name, value)))),
+            _ if is_collapse_group => drop(self.sql(|db| db.execute(RAISE, (name, value)))),
             _ if partition.pending.get(&name) >= Some(&version) => {}
+            Some(json) if is_pause => {
+                drop(expect_ready(self.store.save_pause(&PauseRecord::from_stored(&json).unwrap())))
+            }
+            Some(sealed) if name == SETTINGS_ENTRY => {
+                let key = StoredSettings::key().key.into();
+                let stored = self.sealed_settings();
+                assert!(expect_ready(self.store.swap_document(key, version_stamp(&stored), &sealed, None)));
+            }
             Some(json) => {
                 expect_ready(self.store.put_profile(&owner(), &name, &serde_json::from_slice(&json).unwrap()))
             }
@@ -135,9 +165,9 @@ impl MirrorSource for FaultyMirrorSource {
     /// Simulated workers poll every second.
     fn wake_workers(&self) {}
 
-    /// The only documents that the script logs are removals, which expire.
-    async fn is_permanent_document(&self, _: &Key) -> Result<bool> {
-        Ok(false)
+    /// The only other documents that the script logs are removals, which expire.
+    async fn is_permanent_document(&self, key: &Key) -> Result<bool> {
+        Ok(*key == StoredSettings::key().key)
     }
 
     async fn read(&self, _: u16, request: MirrorRead) -> Result<MirrorBatch> {

@@ -3,7 +3,9 @@
 
 mod callers;
 mod cluster;
+mod features;
 mod mirror_source;
+mod operator;
 mod redis;
 mod script;
 
@@ -33,9 +35,13 @@ enum Rule {
     NewCodeWorks,
     OnlyALongLossIsHeld,
     RecoveryEnds,
+    ErasedPersonGetsNothing,
+    ErasureIsKept,
+    PauseIsKept,
+    SettingIsKept,
 }
 
-const BUGS: [(Bug, Rule); 8] = [
+const BUGS: [(Bug, Rule); 13] = [
     (Bug::BroadcastsIgnoreLoss, Rule::BroadcastIsPaused),
     (Bug::CodesIgnoreLoss, Rule::CodeIsUsedOnce),
     (Bug::VoidCodeIsSent, Rule::VoidCodeIsNotSent),
@@ -44,6 +50,11 @@ const BUGS: [(Bug, Rule); 8] = [
     (Bug::HoldFromReplay, Rule::NewMessageArrives),
     (Bug::OutdatedProfileIsUsed, Rule::AddressIsCurrent),
     (Bug::VersionsStopWithClock, Rule::MovedMessageIsNotRepeated),
+    (Bug::ErasureNotReplayed, Rule::ErasedPersonGetsNothing),
+    (Bug::ErasureNotFinished, Rule::ErasureIsKept),
+    (Bug::PausesNotMirrored, Rule::PauseIsKept),
+    (Bug::SettingsNotMirrored, Rule::SettingIsKept),
+    (Bug::CachesNotRefreshed, Rule::SettingIsKept),
 ];
 
 #[derive(Clone, Copy, Debug)]

@@ -14,12 +14,13 @@ use serde_json::{Value, json};
 
 use super::Rule;
 use super::cluster::Cluster;
+use super::operator::ERASED_PERSON;
 use crate::sim::fan_out::{load_broadcast, start_broadcast};
 use crate::sim::history::OutageKind;
 use crate::sim::workflows::cluster::expect_ready;
 
-/// The stored recipients: one who changes their address, and one who is deleted.
-pub const PEOPLE: [&str; 2] = ["moving", "leaving"];
+/// The stored recipients: one who changes their address, one who is deleted and one who is erased.
+pub const PEOPLE: [&str; 3] = ["moving", "leaving", ERASED_PERSON];
 /// Each uses a code in the lost period. They differ in what they do next.
 const USERS: [&str; 3] = ["hasty", "patient", "returning"];
 
@@ -28,6 +29,8 @@ struct Snapshot {
     /// At-most-once messages that are waiting.
     scheduled: Vec<NotificationId>,
     codes: Vec<NotificationId>,
+    /// The messages of the person who will be erased.
+    erased: Vec<NotificationId>,
     processed_rows: u64,
 }
 
@@ -89,6 +92,9 @@ pub async fn play(cluster: Arc<Cluster>) {
     cluster.require(!cluster.log_in("again", "patient", &loss.used_codes[1]).await, Rule::CodeIsUsedOnce);
     let code = cluster.read_code(cluster.request_code("last code", "patient").await).await;
     cluster.require(cluster.log_in("last", "patient", &code).await, Rule::NewCodeWorks);
+    // An erasure waits for the lease of a delivery in flight, which a clock that was set back has prolonged until now.
+    cluster.sleep(10).await;
+    cluster.check_operator_changes(&snapshot.erased, &cluster.mail()[earlier_mail_count..]);
 }
 
 impl Cluster {
@@ -113,6 +119,7 @@ impl Cluster {
         start_broadcast(&self.run, "marketing", BroadcastPlan { rate, ..BroadcastPlan::default() });
         self.wait_until_copied().await;
         self.sleep(1 + world.sim.random_below(15)).await;
+        let erased = self.prepare_operator_changes().await;
         let time_in = |seconds| world.now().plus(Duration::from_secs(seconds)).to_rfc3339();
         let offer = json!({"to": {"recipient": "leaving"}, "send_at": time_in(self.plan.lost_period.as_secs() + 35)});
         self.send("offer", "marketing", offer).await;
@@ -127,7 +134,13 @@ impl Cluster {
         let codes = join_all(USERS.map(|name| self.request_code(name, name))).await;
         self.redis.save_snapshot();
         self.redis.server().refuses_claims = false;
-        Snapshot { at: world.now(), scheduled, codes, processed_rows: load_broadcast(&self.run).counts.processed }
+        Snapshot {
+            at: world.now(),
+            scheduled,
+            codes,
+            erased,
+            processed_rows: load_broadcast(&self.run).counts.processed,
+        }
     }
 
     async fn work_until_failure(&self, snapshot: &Snapshot) -> Loss {
@@ -141,6 +154,7 @@ impl Cluster {
         }
         self.sleep(2).await;
         self.delete_recipient("leaving").await;
+        self.make_operator_changes().await;
         self.read_code(self.send("version-2", "receipt", status_update(2)).await).await;
         self.sleep(1).await;
         if self.plan.sets_clock_back {
