@@ -3696,6 +3696,11 @@ export interface components {
             columns?: components["schemas"]["AudienceColumn"][];
             /**
              * Format: int64
+             * @description Those of `repeats` whose values differ from the earlier row's. They would be reported as not sent.
+             */
+            conflicting?: number;
+            /**
+             * Format: int64
              * @description The time from the start to the notification's `expires_at`. Rows whose turn comes later are not sent.
              */
             deadline_ms?: number;
@@ -3762,6 +3767,8 @@ export interface components {
             scheduled: number;
             /** Format: int64 */
             sendable: number;
+            /** @description For each of `sendable_ids`, a hash of the row's values. */
+            sendable_hashes?: string[];
             /** @description The notification IDs of the `sendable` rows, if the request has `ids`. */
             sendable_ids?: string[];
             /**
@@ -5719,7 +5726,7 @@ export interface components {
         NewPreview: {
             /** @description The `next_cursor` of the previous page. */
             cursor?: string;
-            /** @description Adds `sendable_ids`, with which you can find the repeated rows that are on different pages. */
+            /** @description Adds `sendable_ids` and `sendable_hashes`, with which you can find repeated rows on different pages. */
             ids?: boolean;
         };
         /** @description What to copy. */

@@ -3,7 +3,7 @@
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{Lane, NotificationId, UnixMs};
+use belfry_domain::{DeliveryId, Lane, NotificationId, UnixMs};
 use belfry_request::fields::FieldProblem;
 use belfry_request::warnings::Warnings;
 
@@ -42,6 +42,17 @@ impl Candidate {
     /// Also treats a stored intent with this fingerprint as the same request.
     pub fn with_legacy_fingerprint(self, legacy_fingerprint: Option<Fingerprint>) -> Self {
         Self { legacy_fingerprint, ..self }
+    }
+
+    #[must_use]
+    pub const fn fingerprint(&self) -> &Fingerprint {
+        &self.fingerprint
+    }
+
+    /// Returns the id of the first planned delivery.
+    #[must_use]
+    pub fn first_delivery(&self) -> Option<DeliveryId> {
+        Some(self.plan.as_ref().ok()?.as_ref()?.deliveries.first()?.id)
     }
 
     /// Returns the problems for which the request is refused; empty if it is valid.

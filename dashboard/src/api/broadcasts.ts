@@ -124,6 +124,7 @@ export const PREVIEW_COUNTS = [
   "rows",
   "sendable",
   "repeats",
+  "conflicting",
   "no_address",
   "refused",
   "suppressed",
@@ -136,6 +137,7 @@ export const PREVIEW_COUNTS = [
 export interface DryRun extends Record<(typeof PREVIEW_COUNTS)[number], number> {
   problems: RowProblem[];
   sendable_ids?: string[];
+  sendable_hashes?: string[];
   missing_variables?: string[];
   missing_unsubscribe?: boolean;
   unreachable_links?: boolean;

@@ -32,6 +32,7 @@
     ["gaps", "Will show a gap"],
     ["suppressed", "Opted out or suppressed"],
     ["repeats", "Duplicates"],
+    ["conflicting", "Conflict with an earlier row"],
     ["no_address", "No address"],
     ["refused", "Rejected"],
   ] as const;

@@ -25,9 +25,9 @@ export class DryRunner {
   error = $state("");
   isRunning = $state(false);
   #isStopped = false;
-  /** The last 52 bits of each sendable row's id, which take less memory than its text. */
+  /** Each sendable row's hash, by the last 52 bits of its id. Numbers take less memory than text. */
   // eslint-disable-next-line svelte/prefer-svelte-reactivity -- It is never shown.
-  readonly #seen = new Set<number>();
+  readonly #seen = new Map<number, number>();
   readonly #id: string;
   readonly #owner: string;
 
@@ -35,12 +35,21 @@ export class DryRunner {
     [this.#id, this.#owner] = [id, owner];
   }
 
-  /** The server finds repeated rows only within a page. */
-  #withoutRepeats({ sendable_ids = [], ...page }: DryRun): DryRun {
-    const before = this.#seen.size;
-    for (const id of sendable_ids) this.#seen.add(parseInt(id.slice(-13), 16));
-    const repeats = sendable_ids.length - (this.#seen.size - before);
-    return { ...page, sendable: page.sendable - repeats, repeats: page.repeats + repeats };
+  /** The server finds repeated rows only within a page, and its `repeats` include the conflicting ones. */
+  #withoutRepeats({ sendable_ids = [], sendable_hashes = [], ...page }: DryRun): DryRun {
+    page.repeats -= page.conflicting;
+    for (const [index, id] of sendable_ids.entries()) {
+      const key = parseInt(id.slice(-13), 16);
+      const hash = parseInt(sendable_hashes[index] ?? "0", 16);
+      const first = this.#seen.get(key);
+      if (first === undefined) {
+        this.#seen.set(key, hash);
+      } else {
+        page.sendable -= 1;
+        page[first === hash ? "repeats" : "conflicting"] += 1;
+      }
+    }
+    return page;
   }
 
   /** Continues to the last page, unless it is stopped. */

@@ -328,6 +328,10 @@ fn conflicting_rows_are_sent_once_however_the_file_is_edited() {
             let rows = Value::from_iter(orders.split(' ').map(row));
             std::fs::write(importer.dir.path().join("list.json"), rows.to_string()).unwrap();
             importer.json(&["broadcast", "upload", id, "list.json", "--conflicting-rows", "include"]);
+            let preview = importer.json(&["broadcast", "preview", id]);
+            let [sendable, repeats, conflicting] =
+                ["sendable", "repeats", "conflicting"].map(|count| preview[count].as_u64().unwrap());
+            assert_eq!([sendable, repeats - conflicting, conflicting], *expected, "upload {upload} of {name}");
             importer.json(&["broadcast", "start", id]);
             let result = run(importer.dir.path(), &["broadcast", "watch", id], &[]);
             let progress = importer.json(&["broadcast", "show", id])["progress"].take();

@@ -160,7 +160,7 @@ request! {
         /// The `next_cursor` of the previous page.
         cursor: Option<u32> =
             text(64).parse(|text| text.parse::<u32>().or(Err("must be the `next_cursor` of the previous page"))),
-        /// Adds `sendable_ids`, with which you can find the repeated rows that are on different pages.
+        /// Adds `sendable_ids` and `sendable_hashes`, with which you can find repeated rows on different pages.
         ids: Option<bool> = boolean(),
     }
 }
@@ -194,6 +194,7 @@ pub async fn preview(
     let mut preview = preview.map_err(broadcast_error_problem)?;
     if !lists_ids {
         preview.sendable_ids.clear();
+        preview.sendable_hashes.clear();
     }
     Ok((WarningHeaders(std::mem::take(&mut preview.warnings)), Json(PreviewView::new(preview))))
 }

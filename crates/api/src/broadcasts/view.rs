@@ -289,8 +289,15 @@ pub struct PreviewView {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub sendable_ids: Vec<String>,
+    /// For each of `sendable_ids`, a hash of the row's values.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub sendable_hashes: Vec<String>,
     /// Rows that were accepted earlier, or that have the same id as another row on this page.
     pub repeats: u64,
+    /// Those of `repeats` whose values differ from the earlier row's. They would be reported as not sent.
+    #[serde(default)]
+    pub conflicting: u64,
     /// Rows with no address to send to.
     pub no_address: u64,
     /// Rows that would be rejected for another reason.
@@ -500,7 +507,9 @@ impl PreviewView {
             rows: preview.row_count,
             sendable: preview.sendable_count,
             sendable_ids: preview.sendable_ids.iter().map(ToString::to_string).collect(),
+            sendable_hashes: preview.sendable_hashes,
             repeats: preview.duplicate_count,
+            conflicting: preview.conflicting_count,
             no_address: preview.no_address_count,
             refused: preview.refused_count,
             suppressed: preview.suppressed_count,

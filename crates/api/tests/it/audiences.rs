@@ -23,7 +23,7 @@ async fn a_preview_counts_row_outcomes_and_changes_nothing() {
     assert_eq!(response.status, 200, "{}", response.text);
     let preview = response.json();
     let expected_preview = json!({"rows": 4, "sendable": 1, "repeats": 1, "no_address": 1, "refused": 0, "suppressed": 1,
-        "quiet": 0, "capped": 0, "scheduled": 0, "gaps": 0, "has_more": false, "problems": preview["problems"],
+        "conflicting": 0, "quiet": 0, "capped": 0, "scheduled": 0, "gaps": 0, "has_more": false, "problems": preview["problems"],
         "columns": (["id", "email", "phone"].map(|name| json!({"name": name, "field": name})))});
     assert_eq!(preview, expected_preview);
     assert_eq!((&preview["problems"][0]["line"], &preview["problems"][0]["field"]), (&json!(5), &json!("/channels/0")));

@@ -26,7 +26,7 @@ use super::terminal::{Format, print, print_json_text};
 use request::CreateBroadcastArgs;
 use results::print_with_results;
 use send::SendBroadcastArgs;
-use view::{add_preview_page, format_broadcast, format_list, format_preview, format_upload, preview_json};
+use view::{SeenRows, add_preview_page, format_broadcast, format_list, format_preview, format_upload, preview_json};
 
 const BROADCASTS_PATH: &str = "/v1/broadcasts";
 /// Interval between status requests for a running broadcast.
@@ -273,13 +273,17 @@ impl BroadcastClient {
     async fn preview(&self, id: BroadcastId) -> Result<PreviewView, CommandError> {
         let broadcast: BroadcastView = self.fetch(id).await?.parse("a broadcast")?;
         let mut progress = Progress::new(PROGRESS_UNIT, broadcast.rows.and_then(|rows| usize::try_from(rows).ok()));
-        let request = Request::from_path(Method::POST, &format!("{BROADCASTS_PATH}/{id}/preview")).json(&json!({}));
+        let request =
+            Request::from_path(Method::POST, &format!("{BROADCASTS_PATH}/{id}/preview")).json(&json!({"ids": true}));
         let mut pager = Pager::default();
         let mut preview = PreviewView::default();
+        let mut seen_rows = SeenRows::default();
         while let Some(response) =
             self.client.next_page(&mut pager, &request, |_| None).await.inspect_err(|_| progress.finish())?
         {
-            add_preview_page(&mut preview, response.parse("a preview").inspect_err(|_| progress.finish())?);
+            let mut page = response.parse("a preview").inspect_err(|_| progress.finish())?;
+            seen_rows.count_repeats(&mut page);
+            add_preview_page(&mut preview, page);
             progress.update(usize::try_from(preview.rows).unwrap_or(usize::MAX), None);
         }
         progress.finish();

@@ -1,5 +1,8 @@
 //! Formats broadcasts, uploads and previews.
 
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::hash::BuildHasher as _;
 use std::time::Duration;
 
 use belfry_api::broadcasts::view::{
@@ -34,10 +37,34 @@ pub fn join_with_commas(parts: impl IntoIterator<Item = Option<String>>) -> Stri
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
+/// The sendable rows of a preview's earlier pages: a hash of each row's values, by a hash of its id.
+#[derive(Default)]
+pub struct SeenRows(HashMap<u64, u64>);
+
+impl SeenRows {
+    /// Corrects the page's counts, because the server finds repeated rows only within a page.
+    pub fn count_repeats(&mut self, page: &mut PreviewView) {
+        for (id, values) in page.sendable_ids.iter().zip(&page.sendable_hashes) {
+            let values = self.0.hasher().hash_one(values);
+            match self.0.entry(self.0.hasher().hash_one(id)) {
+                Entry::Vacant(entry) => {
+                    entry.insert(values);
+                }
+                Entry::Occupied(first) => {
+                    page.sendable -= 1;
+                    page.repeats += 1;
+                    page.conflicting += u64::from(*first.get() != values);
+                }
+            }
+        }
+    }
+}
+
 pub fn add_preview_page(preview: &mut PreviewView, page: PreviewView) {
     preview.rows += page.rows;
     preview.sendable += page.sendable;
     preview.repeats += page.repeats;
+    preview.conflicting += page.conflicting;
     preview.no_address += page.no_address;
     preview.refused += page.refused;
     preview.suppressed += page.suppressed;
@@ -69,7 +96,7 @@ pub fn preview_json(preview: &PreviewView) -> Value {
         "missing_unsubscribe": preview.missing_unsubscribe, "literal_placeholders": preview.literal_placeholders,
         "gaps": preview.gaps, "gap_rows": preview.gap_rows, "unreachable_links": preview.unreachable_links,
         "duration_ms": preview.duration_ms, "expiry_ms": preview.expiry_ms, "rate_limited_by": preview.rate_limited_by,
-        "deadline_ms": preview.deadline_ms,
+        "deadline_ms": preview.deadline_ms, "conflicting": preview.conflicting,
     })
 }
 
@@ -80,11 +107,13 @@ pub fn format_preview(preview: &PreviewView) -> String {
         format_if_nonzero(preview.scheduled, "would be scheduled for a later time"),
     ]);
     let delayed_text = if delayed_text.is_empty() { delayed_text } else { format!(" (of these {delayed_text})") };
+    let duplicate_count = preview.repeats.saturating_sub(preview.conflicting);
     let not_sent_text = join_with_commas([
         format_if_nonzero(preview.suppressed, "suppressed or opted out"),
         format_if_nonzero(preview.no_address, "without an address"),
         format_if_nonzero(preview.refused, "rejected"),
-        (preview.repeats > 0).then(|| plural(preview.repeats, "duplicate", "duplicates")),
+        (duplicate_count > 0).then(|| plural(duplicate_count, "duplicate", "duplicates")),
+        format_if_nonzero(preview.conflicting, "conflicting with an earlier row"),
     ]);
     let not_sent_text = if not_sent_text.is_empty() { not_sent_text } else { format!("; {not_sent_text}") };
     let mut problems_text: String = preview.problems.iter().map(format_row_problem).collect();

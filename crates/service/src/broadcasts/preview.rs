@@ -12,29 +12,36 @@ use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, MAX_REPORTED_ROWS, RowProblem};
 use belfry_domain::{ChannelKind, Delivery, NotificationId, State};
 use belfry_request::warnings::Warnings;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
 use super::duration::{ProviderCalls, SendingTime, scale};
 use super::row::{BroadcastContent, decode_chunk};
-use super::row_service::{PreparedRow, row_problem};
+use super::row_service::{PreparedRow, broadcast_caller, row_problem};
 use crate::cap_check::{check_caps_full, first_unsuppressed_call};
 
 /// Maximum number of audience chunks examined in one call.
 const MAX_PREVIEW_CHUNKS: u32 = 8;
 /// No new chunk is started after this much time.
 const PREVIEW_TIME_BUDGET: Duration = Duration::from_millis(700);
+const MAX_CONCURRENT_READS: usize = 16;
+
 /// The predicted outcome for one page of rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BroadcastPreview {
-    /// Rows examined. Each is counted in exactly one of the next five fields.
+    /// Rows examined. Each is counted in one of the counts of sendable, duplicate, addressless, refused and suppressed rows.
     pub row_count: u64,
     /// Rows that would be sent, now or at their scheduled time.
     pub sendable_count: u64,
     /// The notifications of those rows.
     pub sendable_ids: Vec<NotificationId>,
+    /// The start of their fingerprints, in the same order.
+    pub sendable_hashes: Vec<String>,
     /// Rows that were accepted earlier or already appear on this page.
     pub duplicate_count: u64,
+    /// Those of them whose values differ from the earlier row's.
+    pub conflicting_count: u64,
     /// Rows with no usable address.
     pub no_address_count: u64,
     /// Rows that would be refused for another reason.
@@ -77,6 +84,7 @@ impl BroadcastPreview {
     fn add_sendable(&mut self, policy: &Policy, row: &NewNotification, gap: Option<RowProblem>) {
         self.sendable_count += 1;
         self.sendable_ids.push(row.notification.id);
+        self.sendable_hashes.push(row.notification.fingerprint.request_hash.chars().take(8).collect());
         self.calls.add(&row.deliveries);
         self.gap_count += u64::from(gap.is_some());
         if self.gaps.len() < MAX_REPORTED_ROWS {
@@ -119,7 +127,7 @@ impl BroadcastService {
             BroadcastPreview { has_literal_placeholders: content.has_literal_placeholders(), ..Default::default() };
         let mut end_chunk = audience.chunk_count.min(first_chunk.saturating_add(MAX_PREVIEW_CHUNKS));
         let chunk_indexes = first_chunk..end_chunk;
-        let mut seen_ids = BTreeSet::new();
+        let mut seen_hashes = BTreeMap::new();
         for chunk_index in chunk_indexes {
             if chunk_index > first_chunk && self.platform.clock.monotonic() >= deadline {
                 end_chunk = chunk_index;
@@ -132,7 +140,7 @@ impl BroadcastService {
             }
             let inputs = self.load_row_inputs(broadcast, &content, &rows).await?;
             let (prepared_rows, gaps) = inputs.prepare_with_gaps(&content, &rows).await;
-            let has_email = self.preview_rows(prepared_rows, gaps, &mut seen_ids, &mut preview).await?;
+            let has_email = self.preview_rows(broadcast, prepared_rows, gaps, &mut seen_hashes, &mut preview).await?;
             if let Some(name) = content.template.as_deref()
                 && has_email
                 && (self.platform.policy)().offers_unsubscribe(&broadcast.class)
@@ -177,29 +185,33 @@ impl BroadcastService {
     /// Adds the predicted outcome of each row to the counts in `preview`. Returns whether any row has an email.
     async fn preview_rows(
         &self,
+        broadcast: &Broadcast,
         prepared_rows: Vec<PreparedRow>,
         mut gaps: BTreeMap<NotificationId, RowProblem>,
-        seen_ids: &mut BTreeSet<NotificationId>,
+        seen_hashes: &mut BTreeMap<NotificationId, String>,
         preview: &mut BroadcastPreview,
     ) -> Result<bool, StoreError> {
         let (mut zones_and_send_times, mut batch) = (Vec::new(), Vec::new());
-        for PreparedRow { line, zone, send_at, id, mut candidate, .. } in prepared_rows {
+        let stored_matches = self.compare_with_accepted(broadcast, &prepared_rows).await?;
+        for (row, matches_stored) in prepared_rows.into_iter().zip(stored_matches) {
+            let PreparedRow { line, zone, send_at, id, mut candidate, .. } = row;
             preview.row_count += 1;
-            if seen_ids.contains(&id) {
+            let hash = candidate.fingerprint().request_hash.clone();
+            if let Some(is_same) = matches_stored.or_else(|| Some(*seen_hashes.get(&id)? == hash)) {
+                preview.conflicting_count += u64::from(!is_same);
                 preview.duplicate_count += 1;
                 continue;
             }
             preview.warnings.merge(std::mem::take(&mut candidate.warnings));
             match candidate.into_planned() {
                 Ok(new_notification) => {
-                    seen_ids.insert(id);
+                    seen_hashes.insert(id, hash);
                     zones_and_send_times.push((zone, send_at));
                     batch.push(new_notification);
                 }
                 Err(refusal) => preview.add_refusal(line, refusal),
             }
         }
-        let already_accepted = self.find_already_accepted(&batch).await?;
         // Discard the returned telemetry events, since this is only a preview.
         drop(self.intake.apply_suppressions(&mut batch).await);
         let policy = (self.platform.policy)();
@@ -208,9 +220,7 @@ impl BroadcastService {
         for (new_notification, ((zone, send_at), is_capped)) in
             batch.iter().zip(zones_and_send_times.into_iter().zip(is_capped))
         {
-            if already_accepted.contains(&new_notification.notification.id) {
-                preview.duplicate_count += 1;
-            } else if new_notification.deliveries.iter().all(|delivery| delivery.state == State::Suppressed) {
+            if new_notification.deliveries.iter().all(|delivery| delivery.state == State::Suppressed) {
                 preview.suppressed_count += 1;
             } else {
                 let now = self.now();
@@ -228,14 +238,24 @@ impl BroadcastService {
         Ok(batch.iter().flat_map(|planned| &planned.deliveries).any(|delivery| delivery.channel == ChannelKind::Email))
     }
 
-    /// Returns the ids of the notifications that were accepted earlier.
-    async fn find_already_accepted(&self, batch: &[NewNotification]) -> Result<BTreeSet<NotificationId>, StoreError> {
-        let ids = batch
-            .iter()
-            .filter_map(|new_notification| new_notification.deliveries.first().map(|delivery| delivery.id))
-            .collect();
-        let deliveries = self.deliveries.load(ids).await?;
-        Ok(deliveries.into_iter().map(|delivery| delivery.notification).collect())
+    /// Returns for each row that was accepted earlier whether it had the same values, and `None` for the others.
+    async fn compare_with_accepted(
+        &self,
+        broadcast: &Broadcast,
+        rows: &[PreparedRow],
+    ) -> Result<Vec<Option<bool>>, StoreError> {
+        let ids = rows.iter().filter_map(|row| row.candidate.first_delivery()).collect();
+        let accepted_ids =
+            BTreeSet::from_iter(self.deliveries.load(ids).await?.iter().map(|stored| stored.notification));
+        let caller = &broadcast_caller(broadcast);
+        let mut comparisons = Vec::new();
+        for row in rows {
+            let is_accepted = accepted_ids.contains(&row.id);
+            comparisons.push(async move {
+                if is_accepted { self.intake.matches_stored_intent(caller, &row.candidate).await } else { Ok(None) }
+            });
+        }
+        stream::iter(comparisons).buffered(MAX_CONCURRENT_READS).try_collect().await
     }
 }
 

@@ -35,6 +35,8 @@ class BroadcastPreview:
         sendable (int):
         suppressed (int): Rows whose address is suppressed or whose recipient has opted out.
         columns (list[AudienceColumn] | Unset): How each column of the audience was understood. Only on the first page.
+        conflicting (int | Unset): Those of `repeats` whose values differ from the earlier row's. They would be reported
+            as not sent.
         deadline_ms (int | Unset): The time from the start to the notification's `expires_at`. Rows whose turn comes
             later are not sent.
         duration_ms (int | Unset): This page's share of the time that sending takes. Present if a provider's
@@ -52,6 +54,7 @@ class BroadcastPreview:
             refused.
         next_cursor (str | Unset): Cursor for the next page. Present if `has_more` is true.
         rate_limited_by (str | Unset): The provider whose `rate_limit` decides `duration_ms`.
+        sendable_hashes (list[str] | Unset): For each of `sendable_ids`, a hash of the row's values.
         sendable_ids (list[str] | Unset): The notification IDs of the `sendable` rows, if the request has `ids`.
         unreachable_links (bool | Unset): True if recipients could not open the unsubscribe link, because
             `http.public_url` is not set or is local.
@@ -81,6 +84,8 @@ class BroadcastPreview:
     gaps: int | Unset = UNSET
     rate_limited_by: str | Unset = UNSET
     unreachable_links: bool | Unset = UNSET
+    conflicting: int | Unset = UNSET
+    sendable_hashes: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -116,6 +121,8 @@ class BroadcastPreview:
                 columns_item = columns_item_data.to_dict()
                 columns.append(columns_item)
 
+        conflicting = self.conflicting
+
         deadline_ms = self.deadline_ms
 
         duration_ms = self.duration_ms
@@ -143,6 +150,10 @@ class BroadcastPreview:
 
         rate_limited_by = self.rate_limited_by
 
+        sendable_hashes: list[str] | Unset = UNSET
+        if not isinstance(self.sendable_hashes, Unset):
+            sendable_hashes = self.sendable_hashes
+
         sendable_ids: list[str] | Unset = UNSET
         if not isinstance(self.sendable_ids, Unset):
             sendable_ids = self.sendable_ids
@@ -168,6 +179,8 @@ class BroadcastPreview:
         )
         if columns is not UNSET:
             field_dict["columns"] = columns
+        if conflicting is not UNSET:
+            field_dict["conflicting"] = conflicting
         if deadline_ms is not UNSET:
             field_dict["deadline_ms"] = deadline_ms
         if duration_ms is not UNSET:
@@ -188,6 +201,8 @@ class BroadcastPreview:
             field_dict["next_cursor"] = next_cursor
         if rate_limited_by is not UNSET:
             field_dict["rate_limited_by"] = rate_limited_by
+        if sendable_hashes is not UNSET:
+            field_dict["sendable_hashes"] = sendable_hashes
         if sendable_ids is not UNSET:
             field_dict["sendable_ids"] = sendable_ids
         if unreachable_links is not UNSET:
@@ -237,6 +252,8 @@ class BroadcastPreview:
 
                 columns.append(columns_item)
 
+        conflicting = d.pop("conflicting", UNSET)
+
         deadline_ms = d.pop("deadline_ms", UNSET)
 
         duration_ms = d.pop("duration_ms", UNSET)
@@ -264,6 +281,8 @@ class BroadcastPreview:
 
         rate_limited_by = d.pop("rate_limited_by", UNSET)
 
+        sendable_hashes = cast(list[str], d.pop("sendable_hashes", UNSET))
+
         sendable_ids = cast(list[str], d.pop("sendable_ids", UNSET))
 
         unreachable_links = d.pop("unreachable_links", UNSET)
@@ -281,6 +300,7 @@ class BroadcastPreview:
             sendable=sendable,
             suppressed=suppressed,
             columns=columns,
+            conflicting=conflicting,
             deadline_ms=deadline_ms,
             duration_ms=duration_ms,
             expiry_ms=expiry_ms,
@@ -291,6 +311,7 @@ class BroadcastPreview:
             missing_variables=missing_variables,
             next_cursor=next_cursor,
             rate_limited_by=rate_limited_by,
+            sendable_hashes=sendable_hashes,
             sendable_ids=sendable_ids,
             unreachable_links=unreachable_links,
         )

@@ -16,7 +16,8 @@ class NewPreview:
 
     Attributes:
         cursor (str | Unset): The `next_cursor` of the previous page.
-        ids (bool | Unset): Adds `sendable_ids`, with which you can find the repeated rows that are on different pages.
+        ids (bool | Unset): Adds `sendable_ids` and `sendable_hashes`, with which you can find repeated rows on
+            different pages.
     """
 
     cursor: str | Unset = UNSET
