@@ -118,7 +118,7 @@ pub struct RunningApp {
     stores: Stores,
     engine: Engine,
     engagement_queue: Arc<EngagementQueue>,
-    workflows: Arc<WorkflowService>,
+    pub workflows: Arc<WorkflowService>,
     supervisor: Supervisor,
     tasks: Arc<SystemTasks>,
     monitoring: monitoring::Monitoring,

@@ -10,10 +10,10 @@ use belfry_core::policy::holders::HolderSource as _;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_core::timeout::with_timeout;
-use belfry_domain::admission::{AdmissionContext, AdmissionRules, AdmissionVerdict};
-use belfry_domain::ending::Subject;
+use belfry_domain::admission::{AdmissionRules, AdmissionVerdict};
+use belfry_domain::ending::{OutboxUse, Subject};
 use belfry_domain::outcome::DuplicateProtection;
-use belfry_domain::step::{StepTelemetry, step};
+use belfry_domain::step::{Transition, step};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, StepContext};
 use belfry_request::phone;
@@ -69,7 +69,7 @@ impl IntakeService {
             };
             let new_notification = &mut batch[item_index];
             let rules = policy.admission_rules(&class.name);
-            if let Some((suppressed_delivery, events)) = suppress_if_blocked(
+            if let Some(Transition { next: suppressed_delivery, telemetry: events, miss, .. }) = suppress_if_blocked(
                 &new_notification.deliveries[delivery_index],
                 &new_notification.notification,
                 (class, rules),
@@ -77,8 +77,8 @@ impl IntakeService {
             ) {
                 events_by_item[item_index]
                     .extend(events.into_iter().map(|event| TelemetryEvent::transition(&suppressed_delivery, event)));
-                if class.required {
-                    let miss = Miss::of_delivery(&suppressed_delivery, &new_notification.notification);
+                if let Some(cause) = miss {
+                    let miss = Miss::of_delivery(&suppressed_delivery, &new_notification.notification, cause);
                     events_by_item[item_index].extend(miss.map(TelemetryEvent::from));
                 }
                 new_notification.deliveries[delivery_index] = suppressed_delivery;
@@ -116,26 +116,17 @@ fn suppress_if_blocked(
     notification: &Notification,
     (class, rules): (&Class, &AdmissionRules),
     consent: &Consent,
-) -> Option<(Delivery, Vec<StepTelemetry>)> {
+) -> Option<Transition> {
     let now = delivery.created_at;
     let subject = CallSubject::from_delivery(delivery, notification, class);
-    let context = AdmissionContext {
-        subject,
-        rules,
-        is_blocked: consent.is_blocked,
-        suppressions: &consent.suppressions,
-        preferences: &consent.preferences,
-        holders: &consent.holders,
-        tenant_defaults: consent.defaults.for_kind(subject.kind()),
-        max_expiry: delivery.expires_at,
-        time_zone: None,
-        pauses: &[],
-    };
     // A block that expires before the delivery is due does not apply.
-    let reason = context.block_reason(delivery.due_at.max(now))?;
-    let step_context =
-        StepContext { now, jitter: 0, expects_receipts: false, duplicate_protection: DuplicateProtection::None };
-    let transition =
-        step(delivery, class, DeliveryEvent::Admitted(AdmissionVerdict::Suppress(reason)), step_context).ok()?;
-    Some((transition.next, transition.telemetry))
+    let reason = consent.block_reason(subject, rules, delivery.due_at.max(now))?;
+    let step_context = StepContext {
+        now,
+        jitter: 0,
+        outbox: OutboxUse::Chosen,
+        expects_receipts: false,
+        duplicate_protection: DuplicateProtection::None,
+    };
+    step(delivery, class, DeliveryEvent::Admitted(AdmissionVerdict::Suppress(reason)), step_context).ok()
 }

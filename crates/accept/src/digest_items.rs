@@ -10,6 +10,7 @@ use belfry_core::ports::digests::JoinSlotRequest;
 use belfry_domain::address_change::AddressRule;
 use belfry_domain::device::DEVICE_SLOT_PREFIX;
 use belfry_domain::digest::{self, DigestRules, DigestSlot};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{
     Class, Delivery, DeliveryEvent, DeliveryId, Key, Notification, NotificationId, StepContext, UnixMs, step,
@@ -219,6 +220,7 @@ impl IntakeService {
             let step_context = StepContext {
                 now: delivery.created_at,
                 jitter: 0,
+                outbox: OutboxUse::Chosen,
                 expects_receipts: false,
                 duplicate_protection: DuplicateProtection::None,
             };

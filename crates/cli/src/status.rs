@@ -103,6 +103,8 @@ fn format_missed(style: &OutputStyle, groups: &[MissedGroup]) -> String {
 /// Returns the command that lists a group's misses, or shows the latest.
 fn command_to_inspect(group: &MissedGroup) -> String {
     match (&group.state, &group.last_id) {
+        // The outbox has accepted these, and a search by state would also list everything that was really sent.
+        (Some(state), _) if state == "accepted" => format!("find --class {} --missed", group.class),
         (Some(state), _) => format!("find --class {} --state {state}", group.class),
         (None, Some(id)) if id.starts_with("trg_") => format!("workflows runs {id} --not-reached"),
         (None, Some(id)) if id.starts_with("brc_") => format!("broadcast show {id}"),

@@ -7,6 +7,7 @@ pub mod credential_cache;
 pub mod crypto;
 pub mod destination;
 pub mod document_cache;
+pub mod endings;
 pub mod facts;
 pub mod generation;
 pub mod history_mark;

@@ -99,7 +99,7 @@ fn parse_request(api: &Api, caller: &Caller, json: &Node<'_>) -> Result<Activity
 /// Whether the query filters on a field that changes after a notification is accepted, so that an existing notification
 /// can become a match.
 const fn filters_on_mutable_field(query: &SearchQuery) -> bool {
-    query.state.is_some() || query.only_missed || query.provider.is_some() || query.provider_ref.is_some()
+    query.state.is_some() || query.only_missed.is_some() || query.provider.is_some() || query.provider_ref.is_some()
 }
 
 pub(crate) async fn list(

@@ -23,8 +23,6 @@ named_enum!(
         BouncedLate = "bounced_late",
         Complained = "complained",
         Failed = "failed",
-        /// A delivery in a required class was [missed](crate::ending). Only `step` sets this, again after a redrive.
-        Missed = "missed",
     }
 );
 

@@ -16,7 +16,7 @@ impl EngineState {
     pub(super) async fn check_escalation(&self, claim: &Claim) -> Option<DeliveryEvent> {
         let delay = match self.decide_escalation(&claim.delivery, &claim.notification).await {
             Ok(decision) => return decision.map(DeliveryEvent::Escalation),
-            Err(error) => error.and_then(|error| self.yield_if_newer(claim, &error)).unwrap_or(STORE_RETRY_DELAY),
+            Err(error) => self.yield_if_newer(claim, &error).unwrap_or(STORE_RETRY_DELAY),
         };
         (self.deps.clock.now() < claim.delivery.expires_at).then(|| self.defer_for(delay, DeferReason::Escalation))
     }
@@ -24,12 +24,12 @@ impl EngineState {
     /// Reads the earlier stages and decides. `Ok(None)` means that the delivery proceeds like any other.
     ///
     /// # Errors
-    /// The store's error, which has been reported, or `None` if the record is missing.
+    /// The store's error, which has been reported, or the notification's record is missing.
     pub(super) async fn decide_escalation(
         &self,
         delivery: &Delivery,
         notification: &Notification,
-    ) -> Result<Option<EscalationDecision>, Option<StoreError>> {
+    ) -> Result<Option<EscalationDecision>, StoreError> {
         if delivery.pending_stage().is_none() {
             return Ok(None);
         }
@@ -37,7 +37,8 @@ impl EngineState {
         let record = record.inspect_err(|error| {
             self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "read", error: error.clone() });
         });
-        let deliveries = record?.ok_or(None)?.deliveries;
+        let deliveries =
+            record?.ok_or_else(|| StoreError::Corrupt("a delivery has no notification".into()))?.deliveries;
         let due_at = notification.send_at.map_or(delivery.created_at, |send_at| send_at.max(delivery.created_at));
         let is_provider_down = |earlier: &Delivery| !self.is_healthy(&earlier.lane.provider);
         Ok(decide_escalation(delivery, &deliveries, is_provider_down, due_at, self.deps.clock.now()))

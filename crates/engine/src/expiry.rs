@@ -16,9 +16,11 @@ use belfry_domain::escalation::EscalationDecision;
 use belfry_domain::step::{ExpiryAction, Transition};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Lane, Notification, UnixMs, step};
+use futures::future::join_all;
 
+use crate::EngineState;
 use crate::settle::SharedState;
-use crate::{EngineState, collapse};
+use crate::unwanted::{self, Unwanted};
 
 /// How long a lane's oldest due delivery must have waited before the lane is scanned.
 const HELD_AFTER: Duration = Duration::from_secs(5);
@@ -69,28 +71,27 @@ async fn scan_lane(
 }
 
 /// Each write is conditional on the delivery's revision, so it loses to a claim, a cancellation or another node's scan.
-async fn end_deliveries(engine: &EngineState, expired: Vec<(Delivery, Notification)>) -> Result<(), StoreError> {
+async fn end_deliveries(engine: &EngineState, mut expired: Vec<(Delivery, Notification)>) -> Result<(), StoreError> {
     if expired.is_empty() {
         return Ok(());
     }
     let store = engine.deps.deliveries.without_history();
     // What a restore holds may have been sent already, so it waits for the operator.
     let restored_at = store.queue_depths().await?.restored_at;
-    let mut transitions = Vec::new();
-    for (delivery, notification) in expired {
-        if restored_at.is_none_or(|restored_at| delivery.due_at > restored_at)
-            && let Some(transition) = transition_at_expiry(engine, &delivery, &notification).await
-        {
-            transitions.push((transition, notification));
-        }
+    expired.retain(|(delivery, _)| restored_at.is_none_or(|restored_at| delivery.due_at > restored_at));
+    let mut decisions = Vec::new();
+    for (delivery, notification) in &expired {
+        decisions
+            .push(async move { Some((transition_at_expiry(engine, delivery, notification).await?, notification)) });
     }
+    let transitions = Vec::from_iter(join_all(decisions).await.into_iter().flatten());
     if transitions.is_empty() {
         return Ok(());
     }
     let results = store.apply(transitions.iter().map(|(transition, _)| transition.next.clone()).collect()).await?;
     for ((transition, notification), result) in transitions.into_iter().zip(results) {
         if result == WriteResult::Done {
-            engine.deps.telemetry.count_stages(&transition.next, transition.reached, Some(&notification));
+            engine.deps.telemetry.count_stages(&transition.next, (&transition).into(), Some(notification));
             engine.emit_transition_events(&transition.next, transition.telemetry);
         }
     }
@@ -104,15 +105,16 @@ async fn transition_at_expiry(
 ) -> Option<Transition> {
     let class = engine.class_of(delivery);
     // After a failed read, the next scan decides.
-    let escalation = engine.decide_escalation(delivery, notification).await.ok()?;
-    let newer_version = collapse::find_newer_version(&engine.deps, notification, delivery).await.ok()?;
-    let action = match (escalation, newer_version) {
-        (Some(EscalationDecision::Unneeded), _) => ExpiryAction::Stop(StopRequest::Unneeded),
-        (Some(EscalationDecision::Extend { expires_at }), _) => ExpiryAction::Extend { expires_at },
-        (Some(EscalationDecision::Wait { .. } | EscalationDecision::Escalate), _) => return None,
-        (None, Some(by_version)) => ExpiryAction::Stop(StopRequest::Supersede { by_version }),
-        (None, None) if delivery.parks_on_expiry(notification, &class) => ExpiryAction::Park,
-        (None, None) => ExpiryAction::Expire { held_by: find_hold(engine, delivery, notification, &class) },
+    let action = match engine.decide_escalation(delivery, notification).await.ok()? {
+        Some(EscalationDecision::Unneeded) => ExpiryAction::Stop(StopRequest::Unneeded),
+        Some(EscalationDecision::Extend { expires_at }) => ExpiryAction::Extend { expires_at },
+        Some(EscalationDecision::Wait { .. } | EscalationDecision::Escalate) => return None,
+        None => match unwanted::check(engine, delivery, notification).await.ok()? {
+            Some(Unwanted::Replaced(stop_request)) => ExpiryAction::Stop(stop_request),
+            Some(Unwanted::Suppressed(reason)) => ExpiryAction::Suppress(reason),
+            None if delivery.parks_on_expiry(notification, &class) => ExpiryAction::Park,
+            None => ExpiryAction::Expire { held_by: find_hold(engine, delivery, notification, &class) },
+        },
     };
     step(delivery, &class, DeliveryEvent::ExpiryPassed(action), engine.step_context(None)).ok()
 }

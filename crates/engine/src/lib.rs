@@ -41,6 +41,7 @@ mod token_restore;
 mod tokens;
 mod unanswered_offers;
 mod unknown_outcomes;
+mod unwanted;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -70,6 +71,7 @@ use belfry_core::ports::renderer::MessageRenderer;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_core::worker::{Findings, Supervisor, WorkerContext};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::StepContext;
 use belfry_domain::{DeliveryId, Lane, Priority};
@@ -391,6 +393,7 @@ impl EngineState {
         StepContext {
             now: self.deps.clock.now(),
             jitter: self.deps.rng.jitter(),
+            outbox: OutboxUse::Chosen,
             expects_receipts: provider.is_some_and(|configured| configured.adapter.sends_receipts()),
             duplicate_protection: provider
                 .map_or(DuplicateProtection::None, |configured| configured.adapter.duplicate_protection()),

@@ -5,12 +5,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::observe::misses::Miss;
+use belfry_core::observe::outcome_counter::Progress;
 use belfry_core::policy::ConfiguredProvider;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{ClaimToken, MarkAttemptedRequest, Owner, SettleRequest, WriteResult};
-use belfry_domain::ending::MissCause;
-use belfry_domain::funnel::Stage;
 use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::step::{StepError, StepTelemetry, step};
 use belfry_domain::timeline::{ClaimRef, EntryPoint};
@@ -158,18 +156,19 @@ impl EngineState {
     pub(super) async fn settle(&self, mut claimed: ClaimedDelivery<'_>, event: DeliveryEvent) -> Option<Arc<Delivery>> {
         let is_urgent = claimed.delivery.lane.priority == Priority::High;
         loop {
-            let context = self.step_context(claimed.provider);
+            let mut context = self.step_context(claimed.provider);
+            if let Some(notification) = claimed.notification {
+                context.outbox = self.policy().outbox_use(claimed.delivery.channel, &notification.environment);
+            }
             let transition = step(&claimed.delivery, claimed.class, event.clone(), context).ok()?;
+            let progress = Progress::from(&transition);
             let mut request = SettleRequest::new(transition.next, claimed.token);
             if matches!(event, DeliveryEvent::AddressChanged(_)) {
                 request.readdressed_for = claimed.notification.map(Owner::from_notification).map(Box::new);
             }
             match self.settler.settles.write(request.clone(), is_urgent).await {
                 Some(WriteResult::Done) => {
-                    self.deps.telemetry.count_stages(&request.next, transition.reached, claimed.notification);
-                    if claimed.class.required && transition.reached.contains(Stage::Sent) {
-                        self.report_outbox_fallback(&claimed);
-                    }
+                    self.deps.telemetry.count_stages(&request.next, progress, claimed.notification);
                     self.emit_transition_events(&request.next, transition.telemetry);
                     return Some(request.next);
                 }
@@ -193,15 +192,6 @@ impl EngineState {
                 }
                 Some(WriteResult::NotFound | WriteResult::Unavailable) | None => return None,
             }
-        }
-    }
-
-    /// Reports a required message that only the outbox has accepted, although its state says `accepted`.
-    fn report_outbox_fallback(&self, claimed: &ClaimedDelivery<'_>) {
-        if let Some(notification) = claimed.notification
-            && self.policy().fell_back_to_outbox(&claimed.delivery, &notification.environment)
-        {
-            self.deps.telemetry.report_misses(Miss::of_notification(notification, MissCause::NoProvider));
         }
     }
 
@@ -266,7 +256,7 @@ impl EngineState {
             };
             match self.deps.deliveries.apply(vec![transition.next.clone()]).await {
                 Ok(write_results) if write_results.first() == Some(&WriteResult::Done) => {
-                    self.deps.telemetry.count_stages(&transition.next, transition.reached, None);
+                    self.deps.telemetry.count_stages(&transition.next, (&transition).into(), None);
                     self.emit_transition_events(&transition.next, transition.telemetry);
                     return Ok(());
                 }

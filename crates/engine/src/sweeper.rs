@@ -141,7 +141,7 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
         let write_results = engine.deps.deliveries.reclaim(writes).await?;
         for (transition, result) in transitions.into_iter().zip(write_results) {
             if result == WriteResult::Done {
-                engine.deps.telemetry.count_stages(&transition.next, transition.reached, None);
+                engine.deps.telemetry.count_stages(&transition.next, (&transition).into(), None);
                 engine.emit_transition_events(&transition.next, transition.telemetry);
             }
         }

@@ -60,7 +60,7 @@ fn to_page(query: &SearchQuery, mut rows: Vec<Row>, limit: usize) -> Result<Hist
 
 impl PostgresHistory {
     pub(crate) async fn search_page(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage> {
-        if query.only_missed {
+        if query.only_missed.is_some() {
             return self.add_decoded_matches(Vec::new(), query, now).await;
         }
         let mut terms = Terms::of_query(query);

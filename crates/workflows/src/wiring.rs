@@ -45,15 +45,7 @@ pub(crate) fn build(deps: &WorkflowDeps) -> WorkflowService {
     WorkflowService {
         definitions: deps.definitions.clone(),
         triggers: triggers(deps, &storage, &steps, &cleanup, &worker),
-        runs: Arc::new(Runs {
-            trigger_records: storage.trigger_records.clone(),
-            run_records: storage.run_records.clone(),
-            progress: steps.progress.clone(),
-            sends: steps.sends.clone(),
-            records: storage.records.clone(),
-            deliveries: deps.services.deps.deliveries.clone(),
-            clock: deps.services.platform.clock.clone(),
-        }),
+        runs: worker.runs.clone(),
         waits: Arc::new(Waits {
             trigger_records: storage.trigger_records.clone(),
             waker: waker.clone(),
@@ -358,6 +350,15 @@ fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Clean
         policy: deps.services.platform.policy.clone(),
     });
     Arc::new(Worker {
+        runs: Arc::new(Runs {
+            trigger_records: storage.trigger_records.clone(),
+            run_records: storage.run_records.clone(),
+            progress: steps.progress.clone(),
+            sends: steps.sends.clone(),
+            records: storage.records.clone(),
+            deliveries: deps.services.deps.deliveries.clone(),
+            clock: deps.services.platform.clock.clone(),
+        }),
         run_events: storage.run_events.clone(),
         run_records: storage.run_records.clone(),
         fetches: steps.fetches.clone(),

@@ -34,6 +34,7 @@ use crate::recovery::waiting::leave_out_restored_work;
 use crate::runs::events::{RunEvent, RunEvents};
 use crate::runs::record::{Run, RunRecords};
 use crate::runs::runner::StepRunner;
+use crate::runs::views::Runs;
 use crate::step_data::expire_kept_events;
 use crate::triggers::MAX_SMALL_AUDIENCE;
 use crate::triggers::early_start::NewRun;
@@ -63,6 +64,7 @@ const MAX_CONCURRENT_BATCHES: usize = 16;
 pub struct Worker {
     pub(crate) run_events: Arc<RunEvents>,
     pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) runs: Arc<Runs>,
     pub(crate) fetches: Arc<Fetches>,
     pub(crate) batches: Arc<Batches>,
     pub(crate) runner: Arc<StepRunner>,
@@ -291,8 +293,14 @@ async fn close_batches(worker: &Worker, batches: Vec<Tracked<Batch>>, hold: Opti
 }
 
 async fn resume_runs(worker: &Worker, runs: Vec<Tracked<Run>>, hold: Option<Hold>) -> Vec<Lane> {
-    let runs = worker.run_records.attach_readable_triggers(runs).await;
-    worker.runner.resume(runs, hold).await
+    let mut runs = worker.run_records.attach_readable_triggers(runs).await;
+    let mut checks = Vec::new();
+    for run in runs.extract_if(.., |run| run.awaits_reach_check()) {
+        checks.push(worker.runs.check_reach(run));
+    }
+    let lanes = worker.runner.resume(runs, hold).await;
+    join_all(checks).await.into_iter().for_each(|result| report_failure(worker, result));
+    lanes
 }
 
 async fn poll_small(worker: &Worker, queues: &mut DueQueues<'_>, turns: &mut TenantTurns<'_>) -> Result<Duration> {

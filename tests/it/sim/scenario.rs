@@ -442,6 +442,7 @@ async fn cancel(context: &CallerContext, id: NotificationId) {
         let step_context = belfry_domain::StepContext {
             now: belfry_core::ports::clock::Clock::now(context.world.node_runtime(WORLD).as_ref()),
             jitter: 0,
+            outbox: belfry_domain::ending::OutboxUse::Chosen,
             expects_receipts: false,
             duplicate_protection: DuplicateProtection::None,
         };

@@ -8,14 +8,13 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::counters::ROUTE_PREFIX;
 use belfry_core::observe::funnels::Funnels;
 use belfry_core::observe::misses::Miss;
-use belfry_core::observe::outcome_counter::{MAX_UNATTRIBUTED, MinuteCounts, OutcomeTally, Unattributed};
+use belfry_core::observe::outcome_counter::{MAX_UNATTRIBUTED, MinuteCounts, OutcomeTally, Progress, Unattributed};
 use belfry_core::observe::outcomes::Outcomes;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
-use belfry_domain::funnel::{Stage, Stages};
 
 use super::buckets::{FlushId, Increments};
 use super::{DAYS, HOURS, MINUTES};
@@ -36,7 +35,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Deliveries of one tenant whose notifications are read together.
 struct Lookup {
-    deliveries: Vec<(Unattributed, Stages)>,
+    deliveries: Vec<(Unattributed, Progress)>,
     expires_at: UnixMs,
 }
 
@@ -175,10 +174,11 @@ impl Admin {
             {
                 missing_ids.remove(&record.notification.id);
                 for delivery in &record.deliveries {
-                    if let Some((_, stages)) = deliveries.iter().find(|(pending, _)| pending.delivery == delivery.id) {
-                        tally.add(delivery, *stages, &record.notification);
-                        if stages.contains(Stage::Missed) {
-                            misses.extend(Miss::of_delivery(delivery, &record.notification));
+                    if let Some((_, progress)) = deliveries.iter().find(|(pending, _)| pending.delivery == delivery.id)
+                    {
+                        tally.add(delivery, progress.reached, &record.notification);
+                        if let Some(cause) = progress.miss {
+                            misses.extend(Miss::of_delivery(delivery, &record.notification, cause));
                         }
                     }
                 }

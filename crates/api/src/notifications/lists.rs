@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::Uri;
+use belfry_core::endings::load_ending_context;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::notification::NotificationRecord;
 use belfry_request::caller::Caller;
@@ -90,7 +91,8 @@ impl Search {
         let address_variant_hashes = self.filter.address_variant_hashes(api);
         let query = self.filter.into_query(api, caller, problems);
         let after = filters::parse_cursor(self.cursor, &query, problems);
-        let only_missed = self.missed == Some(true);
+        let only_missed =
+            (self.missed == Some(true)).then(|| (api.deps.policy)().fallback_channels(&caller.environment));
         let query = SearchQuery { after, only_missed, limit: self.limit.unwrap_or(DEFAULT_PAGE_SIZE), ..query };
         NotificationSearch { query, address_variant_hashes, includes_addresses }
     }
@@ -175,13 +177,19 @@ pub async fn load_page(api: &Api, search: NotificationSearch) -> Result<Json<Not
     let NotificationSearch { query, address_variant_hashes, includes_addresses } = search;
     let searched_address_hash = query.address_hash.clone();
     let store = &*api.deps.deliveries;
-    let page = if let Some(recipient) = query.recipient.as_ref().filter(|_| includes_addresses) {
+    let owner_of_misses = query.only_missed.is_some().then(|| query.owner.clone());
+    let mut page = if let Some(recipient) = query.recipient.as_ref().filter(|_| includes_addresses) {
         let lookup = api.directory.recipients.own_address_hashes(&query.owner, &recipient.name);
         let hashes = api.call_store("recipient", lookup).await?;
         api.call_store("search", search_with_addresses(store, query, &hashes)).await?
     } else {
         api.call_store("search", search_all_spellings(store, query, &address_variant_hashes)).await?
     };
+    if let Some(owner) = owner_of_misses {
+        let policy = (api.deps.policy)();
+        let endings = api.call_store("search", load_ending_context(store, &policy, &owner, &page.records)).await?;
+        page.records.retain(|record| endings.is_missed(record));
+    }
     let view_context = wait_context(api).await;
     let to_view = |record: &NotificationRecord| {
         let mut view = NotificationView::new(record, DetailLevel::Summary, &view_context);

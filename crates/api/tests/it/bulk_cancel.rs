@@ -7,6 +7,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::OUTBOX_PROVIDER;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{Claim, ClaimRequest, DeliveryStore as _, SettleRequest, WriteResult};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepTelemetry, step};
 use belfry_domain::timeline::ClaimRef;
@@ -245,6 +246,7 @@ pub(super) async fn settle_claim(app: &TestApp, claim: &Claim, outcome: Outcome)
     let context = StepContext {
         now: app.clock.now(),
         jitter: 0,
+        outbox: OutboxUse::Chosen,
         expects_receipts: false,
         duplicate_protection: DuplicateProtection::None,
     };

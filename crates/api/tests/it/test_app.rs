@@ -23,6 +23,7 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::simulated_failures::FailureInjector;
 use belfry_core::store_format::FormatGate;
 use belfry_core::system::SystemRng;
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, Priority, Reason, ReasonCode, StepContext, UnixMs, step};
@@ -372,6 +373,7 @@ impl TestApp {
         let context = StepContext {
             now: self.clock.now(),
             jitter: 0,
+            outbox: OutboxUse::Chosen,
             expects_receipts: false,
             duplicate_protection: DuplicateProtection::None,
         };

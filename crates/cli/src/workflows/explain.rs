@@ -45,6 +45,7 @@ pub async fn explain_trigger(
     let mut runs = Listing::fetch(client, &format!("/v1/triggers/{id}/runs"), MAX_EXPLAINED_RUNS).await?;
     runs.items.sort_by_cached_key(|run| (field_text(run, "recipient"), field_text(run, "started_at")));
     let mut text = format_trigger(&context.output, &response.body);
+    text.push_str(&describe_unreached(client, id).await.unwrap_or_default());
     let mut explainer = Explainer::new(&context.output, client, time_zone);
     for listed_run in &runs.items {
         // The list does not include the latest state of a run's notifications, so fetch each run separately.
@@ -57,6 +58,16 @@ pub async fn explain_trigger(
     }
     print(&text)?;
     Ok(Exit::Ok)
+}
+
+/// A run is `completed` once it has created its messages, whatever becomes of them. This counts the people on the first
+/// page of runs who were missed. Returns `None` if there are none, or if the server cannot tell.
+async fn describe_unreached(client: &Client, id: TriggerId) -> Option<String> {
+    let page = client.get(&format!("/v1/triggers/{id}/runs?reached=false&limit=100")).await.ok()?;
+    let missed_count = page.items().iter().filter(|run| run["unreached"]["kind"] == "missed").count();
+    let bound = if page.body["next_cursor"].is_null() { "" } else { "at least " };
+    let command = format!("belfry workflows runs {id} --not-reached");
+    (missed_count > 0).then(|| format!("People who were missed: {bound}{missed_count}. List them with `{command}`.\n"))
 }
 
 /// Returns the ids of the runs that continue `run`: only that of `item`, if it is one of its items.

@@ -1,7 +1,7 @@
 //! Required messages that were [missed](belfry_domain::ending): the telemetry event, and its counts in the statistics.
 
 use belfry_domain::delivery::StateName;
-use belfry_domain::ending::{MissCause, Subject};
+use belfry_domain::ending::MissCause;
 use belfry_domain::workflow::TEST_SUFFIX;
 use belfry_domain::{Delivery, Notification, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -26,12 +26,14 @@ pub struct Miss {
     pub state: Option<StateName>,
     /// For a delivery that bounced later, when its provider accepted it.
     pub sent_at: Option<UnixMs>,
+    /// For a workflow's step, the event route that triggered it.
+    pub route: Option<String>,
 }
 
 impl Miss {
     #[must_use]
     pub fn new(owner: Owner, class: &str, cause: MissCause) -> Self {
-        Self { owner, class: class.to_owned(), cause, count: 1, id: None, state: None, sent_at: None }
+        Self { owner, class: class.to_owned(), cause, count: 1, id: None, state: None, sent_at: None, route: None }
     }
 
     /// Returns `None` for the test of a workflow, whose author sees the result.
@@ -44,10 +46,10 @@ impl Miss {
         Some(Self { id: Some(notification.id.to_string()), ..Self::new(owner, &notification.class, cause) })
     }
 
-    /// Returns `None` unless the delivery was missed.
+    /// Like [`Self::of_notification`], for one of its deliveries.
     #[must_use]
-    pub fn of_delivery(delivery: &Delivery, notification: &Notification) -> Option<Self> {
-        let miss = Self::of_notification(notification, Subject::Delivery(delivery).miss_cause()?)?;
+    pub fn of_delivery(delivery: &Delivery, notification: &Notification, cause: MissCause) -> Option<Self> {
+        let miss = Self::of_notification(notification, cause)?;
         Some(Self { state: Some(delivery.state.name()), sent_at: delivery.first_sent_at(), ..miss })
     }
 

@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use belfry_domain::ending::{AlertRule, MissCause};
 use belfry_domain::funnel::{Stage, Stages};
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{Delivery, DeliveryId, Notification, NotificationId, UnixMs};
+use belfry_domain::{Delivery, DeliveryId, Notification, NotificationId, Transition, UnixMs};
 
 use super::counters::ROUTE_PREFIX;
 use super::funnels::{Funnel, Funnels, Source};
@@ -36,12 +36,25 @@ pub struct Unattributed {
     pub delivery: DeliveryId,
 }
 
+/// What a confirmed write, or several of them, changed about a delivery's outcome.
+#[derive(Clone, Copy, Default)]
+pub struct Progress {
+    pub reached: Stages,
+    pub miss: Option<MissCause>,
+}
+
+impl From<&Transition> for Progress {
+    fn from(transition: &Transition) -> Self {
+        Self { reached: transition.reached, miss: transition.miss }
+    }
+}
+
 /// What a node has counted since the last collection.
 #[derive(Default)]
 pub struct OutcomeTally {
     /// By tenant, environment and the minute of the send.
     pub counts: BTreeMap<String, BTreeMap<String, BTreeMap<UnixMs, MinuteCounts>>>,
-    pub unattributed: BTreeMap<Unattributed, Stages>,
+    pub unattributed: BTreeMap<Unattributed, Progress>,
     key_buffer: String,
 }
 
@@ -110,6 +123,9 @@ impl OutcomeCounter {
             if miss.sent_at.is_none() {
                 counts.tried.add(&miss.class, miss.count);
             }
+            if let Some(route) = &miss.route {
+                counts.tried.add(&format!("{ROUTE_PREFIX}{route}/{}", miss.cause), miss.count);
+            }
         }
     }
 
@@ -144,21 +160,22 @@ impl OutcomeCounter {
 }
 
 impl dyn TelemetrySink {
-    /// Counts the stages that a confirmed write has `reached`, and reports a miss. Without the notification, both
+    /// Counts the stages that a confirmed write has reached, and reports a miss. Without the notification, both
     /// happen once the writer of the statistics has read it.
-    pub fn count_stages(&self, delivery: &Delivery, reached: Stages, notification: Option<&Notification>) {
-        if reached.contains(Stage::Missed) {
-            self.report_misses(notification.and_then(|notification| Miss::of_delivery(delivery, notification)));
+    pub fn count_stages(&self, delivery: &Delivery, progress: Progress, notification: Option<&Notification>) {
+        let Progress { reached, miss } = progress;
+        if let (Some(cause), Some(notification)) = (miss, notification) {
+            self.report_misses(Miss::of_delivery(delivery, notification, cause));
         }
-        let Some(counter) = self.outcome_counter().filter(|_| !reached.is_empty()) else { return };
+        let Some(counter) = self.outcome_counter().filter(|_| !reached.is_empty() || miss.is_some()) else { return };
         let mut tally = counter.lock();
         if let Some(notification) = notification {
             tally.add(delivery, reached, notification);
         } else if tally.unattributed.len() < MAX_UNATTRIBUTED {
             let tenant = delivery.tenant.clone();
             let key = Unattributed { tenant, notification: delivery.notification, delivery: delivery.id };
-            let stages = tally.unattributed.entry(key).or_default();
-            *stages = stages.union(reached);
+            let earlier = tally.unattributed.entry(key).or_default();
+            *earlier = Progress { reached: earlier.reached.union(reached), miss: miss.or(earlier.miss) };
         } else {
             drop(tally);
             let effect = "a receipt is missing from the charts, because too many are waiting to be counted";

@@ -1,10 +1,11 @@
 //! Recipient consent: the suppressions of an address, and the preferences and block of a recipient. They are read in batches,
 //! when a notification is accepted and again after every claim.
 
-use belfry_domain::admission::HolderConsent;
+use belfry_domain::admission::{AdmissionContext, AdmissionRules, HolderConsent};
 use belfry_domain::preferences::Preferences;
+use belfry_domain::subject::CallSubject;
 use belfry_domain::suppression::{Inheritance, Suppression, SuppressionKind};
-use belfry_domain::{ChannelKind, Delivery, Key, Notification};
+use belfry_domain::{ChannelKind, Delivery, Key, Notification, Reason, UnixMs};
 
 use super::defaults::{DefaultsSource, LoadedDefaults};
 use super::holders::{HeldAddress, HolderSource};
@@ -62,6 +63,26 @@ pub struct Consent {
     pub preferences: Preferences,
     pub holders: Vec<HolderConsent>,
     pub defaults: LoadedDefaults,
+}
+
+impl Consent {
+    /// Returns the reason if a block, a suppression or a preference stops the message at the time `at`.
+    #[must_use]
+    pub fn block_reason(&self, subject: CallSubject<'_>, rules: &AdmissionRules, at: UnixMs) -> Option<Reason> {
+        let context = AdmissionContext {
+            subject,
+            rules,
+            is_blocked: self.is_blocked,
+            suppressions: &self.suppressions,
+            preferences: &self.preferences,
+            holders: &self.holders,
+            tenant_defaults: self.defaults.for_kind(subject.kind()),
+            max_expiry: at,
+            time_zone: None,
+            pauses: &[],
+        };
+        context.block_reason(at)
+    }
 }
 
 impl ConsentQuery {

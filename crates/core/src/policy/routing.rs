@@ -1,5 +1,6 @@
 //! Routes by class, tenant and brand: which of a channel's providers may send a message.
 
+use belfry_domain::ending::{FallbackChannels, OutboxUse};
 use belfry_domain::{ChannelKind, Delivery, Notification, NotificationId, failover};
 
 use super::{DeviceScope, OUTBOX_PROVIDER, Policy, Route, UNSERVED_PROVIDER};
@@ -132,15 +133,21 @@ impl Policy {
             .unwrap_or(UNSERVED_PROVIDER)
     }
 
-    /// Whether a delivery that was meant for a real person went to the outbox because its channel had no provider. The
-    /// outbox is deliberate outside `live`, under a rule for `live`, in a route, and while no provider is real.
+    /// The outbox is deliberate outside `live`, under a rule for `live`, in a route, and while no provider is real.
     #[must_use]
-    pub fn fell_back_to_outbox(&self, delivery: &Delivery, environment: &str) -> bool {
-        delivery.lane.provider == OUTBOX_PROVIDER
-            && environment == "live"
+    pub fn outbox_use(&self, channel: ChannelKind, environment: &str) -> OutboxUse {
+        let is_fallback = environment == "live"
             && !self.environments.contains_key(environment)
-            && self.channel_providers(delivery.channel).all(|route| route.provider != OUTBOX_PROVIDER)
-            && self.has_real_provider()
+            && self.channel_providers(channel).all(|route| route.provider != OUTBOX_PROVIDER)
+            && self.has_real_provider();
+        if is_fallback { OutboxUse::Fallback } else { OutboxUse::Chosen }
+    }
+
+    /// Like [`Self::outbox_use`], for all channels.
+    #[must_use]
+    pub fn fallback_channels(&self, environment: &str) -> FallbackChannels {
+        let is_fallback = |channel| self.outbox_use(channel, environment) == OutboxUse::Fallback;
+        FallbackChannels(ChannelKind::matching(is_fallback).collect())
     }
 
     /// Chooses a provider of the message's route: by weight for email and SMS, and otherwise by device.

@@ -1,6 +1,7 @@
 //! Search queries over stored notifications, and their results.
 
 use belfry_domain::delivery::StateName;
+use belfry_domain::ending::FallbackChannels;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, NotificationId, UnixMs};
 
@@ -27,8 +28,8 @@ pub struct SearchQuery {
     pub reference: Option<String>,
     /// The notification's state.
     pub state: Option<StateName>,
-    /// Only notifications whose [ending](NotificationRecord::ending) is a miss. No store indexes this.
-    pub only_missed: bool,
+    /// Only notifications that [may be missed](FallbackChannels::may_be_missed). No store indexes this.
+    pub only_missed: Option<FallbackChannels>,
     pub class: Option<String>,
     /// A class's name matches its notifications without a category.
     pub category: Option<String>,
@@ -76,7 +77,7 @@ impl SearchQuery {
             owner,
             reference: None,
             state: None,
-            only_missed: false,
+            only_missed: None,
             class: None,
             category: None,
             brand: None,

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use belfry_domain::delivery::StateName;
-use belfry_domain::ending::Ending;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, Notification, NotificationId, UnixMs};
 
@@ -50,7 +49,7 @@ impl SearchQuery {
         self.owner.owns(record)
             && self.matches_notification(&record.notification)
             && self.state.is_none_or(|state| record.state() == state)
-            && (!self.only_missed || matches!(record.ending(), Some(Ending::Missed(_))))
+            && self.only_missed.as_ref().is_none_or(|channels| channels.may_be_missed(record))
             && (self.provider_ref.is_none()
                 || record.deliveries.iter().any(|delivery| delivery.provider_ref == self.provider_ref))
             && self.channel.is_none_or(|channel| record.channels().contains(&channel))

@@ -2,12 +2,17 @@
 //! so that a new state or reason has to choose.
 
 mod cause;
+mod notification;
+mod steps;
 
 pub use self::cause::{AlertRule, MissCause, is_high_miss_rate};
+pub use self::notification::{EndingContext, FallbackChannels};
+pub use self::steps::{UnsentStep, first_required_class, missed_address, unsent_steps};
 use crate::broadcast::HaltReason;
 use crate::funnel::Stage;
-use crate::notification::{ChannelSkipReason, NotificationRecord};
-use crate::workflow::{RunEnd, StepOutcome};
+use crate::lane::OUTBOX_PROVIDER;
+use crate::notification::ChannelSkipReason;
+use crate::workflow::RunEnd;
 use crate::{ChannelKind, Delivery, ReasonCode, State};
 
 /// What became of a message, from its person's point of view.
@@ -22,12 +27,42 @@ pub enum Ending {
     Missed(MissCause),
 }
 
+impl Ending {
+    /// Returns what several messages to one person amount to. `None` stands for a message that may still reach them.
+    pub fn best(endings: impl IntoIterator<Item = Option<Self>>) -> Option<Self> {
+        let best = endings.into_iter().min_by_key(|ending| match ending {
+            Some(Self::Reached) => (0, None),
+            None => (1, None),
+            Some(Self::Unknown) => (2, None),
+            Some(Self::Missed(cause)) => (3, Some(*cause)),
+            Some(Self::NotWanted) => (4, None),
+        });
+        best.unwrap_or(Some(Self::NotWanted))
+    }
+
+    #[must_use]
+    pub const fn miss_cause(self) -> Option<MissCause> {
+        match self {
+            Self::Missed(cause) => Some(cause),
+            Self::Reached | Self::NotWanted | Self::Unknown => None,
+        }
+    }
+}
+
+/// What it means if the outbox accepts a delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutboxUse {
+    /// The operator wants it there, as in tests and in development.
+    Chosen,
+    /// It was meant for a real person, and its channel had no provider.
+    Fallback,
+}
+
 /// Something that can decide a message's [`Ending`].
 #[derive(Clone, Copy, Debug)]
 pub enum Subject<'a> {
-    Delivery(&'a Delivery),
-    /// The outcome of a `send` step.
-    Step(StepOutcome),
+    /// A delivery on its own. [`EndingContext::deliveries`] also follows an item into its digest.
+    Delivery(&'a Delivery, OutboxUse),
     /// A channel that a `send` step left out, while it used another.
     SkippedChannel(ChannelSkipReason),
     /// The `send` steps that a run had not reached when it ended.
@@ -59,8 +94,7 @@ impl Subject<'_> {
     #[must_use]
     pub fn ending(self) -> Option<Ending> {
         match self {
-            Self::Delivery(delivery) => delivery_ending(delivery),
-            Self::Step(outcome) => step_ending(outcome),
+            Self::Delivery(delivery, outbox) => delivery_ending(delivery, outbox),
             Self::SkippedChannel(reason) => Some(match reason {
                 ChannelSkipReason::NoAddress => Ending::NotWanted,
                 ChannelSkipReason::NoProvider => Ending::Missed(MissCause::NoProvider),
@@ -97,42 +131,32 @@ impl Subject<'_> {
     /// Returns why the message was missed, if it was.
     #[must_use]
     pub fn miss_cause(self) -> Option<MissCause> {
-        match self.ending()? {
-            Ending::Missed(cause) => Some(cause),
-            Ending::Reached | Ending::NotWanted | Ending::Unknown => None,
-        }
+        self.ending()?.miss_cause()
     }
 }
 
-impl NotificationRecord {
-    /// Returns the best ending among the recipient's own deliveries, or `None` if one of them may still reach them.
-    #[must_use]
-    pub fn ending(&self) -> Option<Ending> {
-        let endings = self.deliveries.iter().filter(|delivery| !delivery.is_cc_or_bcc()).map(delivery_ending);
-        let best = endings.min_by_key(|ending| match ending {
-            Some(Ending::Reached) => 0,
-            None => 1,
-            Some(Ending::Unknown) => 2,
-            Some(Ending::Missed(_)) => 3,
-            Some(Ending::NotWanted) => 4,
-        });
-        best.unwrap_or(Some(Ending::NotWanted))
-    }
-}
-
-fn delivery_ending(delivery: &Delivery) -> Option<Ending> {
+fn delivery_ending(delivery: &Delivery, outbox: OutboxUse) -> Option<Ending> {
     // A read receipt or a click proves that a call arrived, without changing the state.
     let unconfirmed = || if delivery.stages().contains(Stage::Delivered) { Ending::Reached } else { Ending::Unknown };
     let reason = delivery.last_reason.as_ref().map_or(ReasonCode::Unrecognised, |reason| reason.code);
     Some(match delivery.state {
         State::Scheduled { .. } | State::Queued | State::Deferred { .. } | State::Sending { .. } => return None,
+        State::Accepted | State::Delivered
+            if outbox == OutboxUse::Fallback && delivery.lane.provider == OUTBOX_PROVIDER =>
+        {
+            Ending::Missed(MissCause::NoProvider)
+        }
         State::Accepted | State::Delivered => Ending::Reached,
+        // Only its digest's record tells.
+        State::Cancelled if delivery.merged_into().is_some() => Ending::Unknown,
         State::Cancelled | State::Superseded => Ending::NotWanted,
         State::Unknown => unconfirmed(),
-        State::Parked { .. } | State::Expired if delivery.maybe_sent => unconfirmed(),
+        State::Failed if delivery.manual_resolution.is_some() => Ending::Missed(MissCause::Parked),
+        State::Parked { .. } | State::Expired | State::Suppressed | State::Failed if delivery.maybe_sent => {
+            unconfirmed()
+        }
         State::Expired => Ending::Missed(MissCause::Expired),
         State::Parked { .. } => Ending::Missed(MissCause::Parked),
-        State::Failed if delivery.manual_resolution.is_some() => Ending::Missed(MissCause::Parked),
         State::Bounced if reason != ReasonCode::SenderStopped => Ending::Missed(bad_address(delivery.channel)),
         State::Bounced | State::Failed | State::Suppressed => reason_ending(reason, delivery),
     })
@@ -202,33 +226,6 @@ fn reason_ending(reason: ReasonCode, delivery: &Delivery) -> Ending {
         | Code::Edited
         | Code::PossibleDuplicate => MissCause::Refused,
     })
-}
-
-const fn step_ending(outcome: StepOutcome) -> Option<Ending> {
-    match outcome {
-        StepOutcome::NoAddress => Some(Ending::Missed(MissCause::NoAddress)),
-        StepOutcome::NoProvider => Some(Ending::Missed(MissCause::NoProvider)),
-        StepOutcome::Expired => Some(Ending::Missed(MissCause::TooLate)),
-        StepOutcome::Skipped(_)
-        | StepOutcome::Blocked
-        | StepOutcome::NotTaken
-        | StepOutcome::Throttled
-        | StepOutcome::Stopped(_) => Some(Ending::NotWanted),
-        StepOutcome::Accepted(_)
-        | StepOutcome::Delayed { .. }
-        | StepOutcome::Joined { .. }
-        | StepOutcome::Passed
-        | StepOutcome::Instant
-        | StepOutcome::HandedOn
-        | StepOutcome::OverLimit
-        | StepOutcome::Branched(_)
-        | StepOutcome::Waiting { .. }
-        | StepOutcome::Matched { .. }
-        | StepOutcome::TimedOut { .. }
-        | StepOutcome::Fetching(_)
-        | StepOutcome::Fetched
-        | StepOutcome::FetchFailed(_) => None,
-    }
 }
 
 const fn rejection_ending(rejection: Rejection, invalid_request_cause: MissCause) -> Ending {

@@ -48,7 +48,7 @@ impl TransitionBuilder<'_> {
     }
 
     /// Suppresses the delivery, unless a stop was requested meanwhile, which takes precedence.
-    fn suppress(&mut self, reason: Reason) {
+    pub(super) fn suppress(&mut self, reason: Reason) {
         if !self.apply_pending_stop() {
             self.updated.last_reason = Some(reason);
             self.end(State::Suppressed);

@@ -137,6 +137,8 @@ pub enum ExpiryAction {
     Park,
     /// A newer version has replaced it, or its escalation does not need it.
     Stop(StopRequest),
+    /// It would not have been sent anyway, as after a block, an opt-out or a logout.
+    Suppress(Reason),
     /// See [`EscalationDecision::Extend`].
     Extend { expires_at: UnixMs },
 }

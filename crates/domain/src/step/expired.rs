@@ -24,6 +24,7 @@ impl TransitionBuilder<'_> {
             }
             ExpiryAction::Park => self.end(State::Parked { reason: ParkReason::EndpointFailing }),
             ExpiryAction::Stop(stop_request) => self.on_stop_requested(stop_request)?,
+            ExpiryAction::Suppress(reason) => self.suppress(reason),
             ExpiryAction::Extend { expires_at } => self.updated.expires_at = expires_at,
         }
         Ok(())

@@ -21,9 +21,9 @@ use crate::admission::MAX_RECHECK_INTERVAL;
 use crate::class::Class;
 use crate::delivery::{DeferReason, Delivery, ParkReason, State, StateName};
 use crate::digest::MERGE_GRACE_PERIOD;
-use crate::ending::Subject;
+use crate::ending::{MissCause, OutboxUse, Subject};
 use crate::failover::FailoverCause;
-use crate::funnel::{Stage, Stages};
+use crate::funnel::Stages;
 use crate::outcome::{DuplicateProtection, OutcomeKind, ReasonCode};
 use crate::time::UnixMs;
 use crate::timeline::{ReceiptKind, TimelineEvent};
@@ -37,6 +37,8 @@ pub struct StepContext {
     /// Whether this provider ever sends receipts.
     pub expects_receipts: bool,
     pub duplicate_protection: DuplicateProtection,
+    /// Matters only for the event that records a call.
+    pub outbox: OutboxUse,
 }
 
 /// The result of a step. `next` is written only if the stored `rev` is still the one it was computed from.
@@ -46,6 +48,8 @@ pub struct Transition {
     pub telemetry: Vec<StepTelemetry>,
     /// The stages that this write reaches for the first time.
     pub reached: Stages,
+    /// Set if this write makes a delivery in a required class [missed](crate::ending), also again after a redrive.
+    pub miss: Option<MissCause>,
 }
 
 /// A telemetry event to emit once the write is durable.
@@ -121,12 +125,10 @@ pub fn step(
         new_address.address = None;
     }
     builder.updated.rev += 1;
-    let mut reached = builder.updated.stages().difference(delivery.stages());
-    let is_missed = |delivery| Subject::Delivery(delivery).miss_cause().is_some();
-    if class.required && is_missed(&builder.updated) && !is_missed(delivery) {
-        reached = reached.with(Stage::Missed);
-    }
-    Ok(Transition { next: builder.updated, telemetry: builder.telemetry, reached })
+    let reached = builder.updated.stages().difference(delivery.stages());
+    let miss_cause = |delivery| Subject::Delivery(delivery, context.outbox).miss_cause();
+    let miss = miss_cause(&builder.updated).filter(|_| class.required && miss_cause(delivery).is_none());
+    Ok(Transition { next: builder.updated, telemetry: builder.telemetry, reached, miss })
 }
 
 struct TransitionBuilder<'a> {

@@ -9,6 +9,7 @@ use belfry_domain::class::RetryPolicy;
 use belfry_domain::delivery::{DeferReason, NewDelivery, ParkReason, State, StopRequest};
 use belfry_domain::device::UndeliverableReason;
 use belfry_domain::digest::{self, DigestMembership, DigestSlot};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::escalation::EscalationDecision;
 use belfry_domain::failover::{FailoverCause, FailoverTarget};
 use belfry_domain::key::KeyKind;
@@ -105,7 +106,13 @@ pub(crate) fn notification(class: &Class) -> Notification {
 }
 
 pub(crate) const fn step_context(expects_receipts: bool) -> StepContext {
-    StepContext { now: NOW, jitter: u64::MAX / 2, expects_receipts, duplicate_protection: DuplicateProtection::None }
+    StepContext {
+        now: NOW,
+        jitter: u64::MAX / 2,
+        outbox: OutboxUse::Chosen,
+        expects_receipts,
+        duplicate_protection: DuplicateProtection::None,
+    }
 }
 
 pub(crate) fn claim_ref(fence: u64) -> ClaimRef {
@@ -410,10 +417,11 @@ fn address_change() -> AddressChange {
     }
 }
 
-fn expiry_events() -> [(String, DeliveryEvent); 3] {
+fn expiry_events() -> [(String, DeliveryEvent); 4] {
     [
         ("expire", ExpiryAction::Expire { held_by: Some(DeferReason::Paused) }),
         ("park", ExpiryAction::Park),
+        ("suppress", ExpiryAction::Suppress(Reason::new(ReasonCode::RecipientBlocked))),
         ("unneeded", ExpiryAction::Stop(StopRequest::Unneeded)),
     ]
     .map(|(name, action)| (format!("expiry passed: {name}"), DeliveryEvent::ExpiryPassed(action)))

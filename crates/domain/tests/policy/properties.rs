@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
 use belfry_domain::delivery::{DeferReason, State, StateName, StopRequest};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::engagement::Engagement;
 use belfry_domain::funnel::Stage;
 use belfry_domain::outcome::{DuplicateProtection, ProviderLookup};
@@ -220,6 +221,7 @@ impl DeliveryModel {
         let context = StepContext {
             now: self.now,
             jitter: self.jitter,
+            outbox: OutboxUse::Chosen,
             expects_receipts: self.expects_receipts,
             duplicate_protection: self.duplicate_protection,
         };

@@ -18,6 +18,7 @@ mod pre_send_check;
 mod prepared;
 mod task;
 
+use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::{DeliveryEvent, SendOrder};
 
 use self::admitted::Admitted;
@@ -28,6 +29,7 @@ pub(super) use self::task::{Task, class_for_provider, spawn};
 use crate::consent::ConsentLookup;
 use crate::rate_limiter::RatePermit;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, NoCall, SharedState};
+use crate::unwanted;
 
 /// Sends the claim's message if it may be sent, and records the result. The lease is renewed until then.
 async fn run(engine: SharedState, Task { claim, consent, lease_guard, permit, rate_permit }: Task) {
@@ -51,6 +53,9 @@ async fn run(engine: SharedState, Task { claim, consent, lease_guard, permit, ra
         // The delivery has a new URL or device. The next claim checks that address's suppressions.
         Err(NoCall::Settle(event @ DeliveryEvent::TokenChanged { .. })) => {
             Box::pin(engine.record_address_change(&mut claimed, event)).await.ok().map(|()| DeliveryEvent::Released)
+        }
+        Err(NoCall::Settle(DeliveryEvent::Admitted(AdmissionVerdict::Expire))) => {
+            Some(Box::pin(unwanted::event_at_expiry(&engine, &claim)).await)
         }
         Ok(event) | Err(NoCall::Settle(event)) => Some(event),
         Err(NoCall::NothingToSettle) => None,

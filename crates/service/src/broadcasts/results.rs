@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use belfry_core::endings::load_ending_context;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::broadcast_owner;
 use belfry_core::ports::search::SearchQuery;
@@ -40,12 +41,14 @@ impl BroadcastService {
         let group = query.group.clone().unwrap_or_default();
         let mut results = BroadcastResults { group, next_cursor: after, ..BroadcastResults::default() };
         let deadline = self.platform.clock.monotonic() + PAGE_TIME_BUDGET;
+        let policy = (self.platform.policy)();
         for _ in 0..MAX_SEARCHES_PER_PAGE {
             let page = self.deliveries.search(SearchQuery { after: results.next_cursor, ..query.clone() }).await?;
+            let endings = load_ending_context(&*self.deliveries, &policy, &query.owner, &page.records).await?;
             for record in page.records.iter().filter(|record| record.notification.entry_point == EntryPoint::Broadcast)
             {
                 results.category.get_or_insert_with(|| record.notification.category().to_owned());
-                match record.ending() {
+                match endings.ending(record) {
                     None => results.waiting += 1,
                     Some(Ending::Reached) => results.sent += 1,
                     Some(Ending::Missed(_)) => results.missed += 1,

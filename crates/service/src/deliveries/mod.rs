@@ -23,6 +23,7 @@ use belfry_core::store_format::StoreFormat;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_directory::endpoints::EndpointRegistry;
 use belfry_domain::delivery::StateName;
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::endpoint::Endpoint;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepError, step};
@@ -176,12 +177,14 @@ impl DeliveryService {
         let step_context = StepContext {
             now: self.platform.clock.now(),
             jitter: self.platform.rng.next_u64(),
+            outbox: OutboxUse::Chosen,
             expects_receipts: provider.is_some_and(|provider| provider.adapter.sends_receipts()),
             duplicate_protection: provider
                 .map_or(DuplicateProtection::None, |provider| provider.adapter.duplicate_protection()),
         };
         let mut transition = step(delivery, &class, event, step_context)?;
-        if !transition.reached.is_empty() && self.platform.format.is_known_to_allow(StoreFormat::V0_3) {
+        let is_counted = !transition.reached.is_empty() || transition.miss.is_some();
+        if is_counted && self.platform.format.is_known_to_allow(StoreFormat::V0_3) {
             transition.next.engagement_nonce = u32::try_from(step_context.jitter >> 32).ok();
         }
         Ok(transition)
@@ -196,8 +199,9 @@ impl DeliveryService {
     }
 
     /// Reports a transition that was written.
-    fn emit_transition(&self, Transition { next, telemetry, reached }: &Transition) {
-        self.platform.telemetry.count_stages(next, *reached, None);
+    fn emit_transition(&self, transition: &Transition) {
+        let Transition { next, telemetry, .. } = transition;
+        self.platform.telemetry.count_stages(next, transition.into(), None);
         for event in telemetry {
             self.platform.telemetry.tracer().inspect(|tracer| tracer.record_transition(next, event));
             self.platform.telemetry.record(&TelemetryEvent::transition(next, event.clone()));

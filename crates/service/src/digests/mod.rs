@@ -24,6 +24,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{AcceptResult, DeliveryStore, NewNotification, Owner, WriteResult};
 use belfry_core::ports::digests::{DigestStore, DueSlot};
 use belfry_domain::digest::{DigestSlot, MERGE_GRACE_PERIOD};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::notification::{Fingerprint, NotificationRecord};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepError, step};
@@ -356,6 +357,7 @@ impl DigestService {
         StepContext {
             now,
             jitter: self.platform.rng.next_u64(),
+            outbox: OutboxUse::Chosen,
             expects_receipts: false,
             duplicate_protection: DuplicateProtection::None,
         }

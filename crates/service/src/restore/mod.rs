@@ -14,6 +14,7 @@ use belfry_core::ports::holds::HoldStore;
 use belfry_core::restored_work::restored_work_hold;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
 use belfry_domain::delivery::{StateName, StopRequest};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{ChannelKind, Class, Delivery, DeliveryEvent, StepContext, UnixMs, step};
 use belfry_request::instant::rfc3339;
@@ -241,6 +242,7 @@ impl RestoreHoldService {
         let step_context = StepContext {
             now: self.clock.now(),
             jitter: 0,
+            outbox: OutboxUse::Chosen,
             expects_receipts: false,
             duplicate_protection: DuplicateProtection::None,
         };

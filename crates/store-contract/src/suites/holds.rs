@@ -3,6 +3,7 @@
 
 use belfry_core::ports::deliveries::{ClaimRequest, NewNotification, ReclaimRequest, WriteResult};
 use belfry_domain::class::Class;
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Priority, State, StepContext, UnixMs, step};
@@ -112,6 +113,7 @@ fn after_lease_expiry(h: &Harness, delivery: &Delivery) -> Delivery {
     let context = StepContext {
         now: h.now(),
         jitter: 0,
+        outbox: OutboxUse::Chosen,
         expects_receipts: false,
         duplicate_protection: DuplicateProtection::None,
     };

@@ -86,7 +86,10 @@ pub async fn every_filter_finds_its_record(store: &dyn HistoryStore) {
     assert_eq!(find(store, |query| query.state = Some(StateName::Delivered)).await, [3, 1]);
     assert_eq!(find(store, |query| query.accepted_until = Some(at(HOUR))).await, [3, 1]);
     assert_eq!(find(store, |query| query.after = Some(u64::MAX)).await, [3, 2, 1]);
-    assert!(find(store, |query| query.only_missed = true).await.is_empty(), "only one of two channels has failed");
+    assert!(
+        find(store, |query| query.only_missed = Some(Default::default())).await.is_empty(),
+        "only one of two channels has failed"
+    );
     let non_matching_filters: [fn(&mut SearchQuery); 5] = [
         |query| query.address_hash = Some("new token".into()),
         |query| (query.group, query.class) = (Some("launch".into()), Some("receipt".into())),

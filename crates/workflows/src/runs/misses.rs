@@ -2,18 +2,12 @@
 
 use belfry_core::observe::misses::Miss;
 use belfry_core::policy::Policy;
-use belfry_domain::ending::{MissCause, Subject};
-use belfry_domain::workflow::{TEST_SUFFIX, Workflow};
+use belfry_domain::ending::{MissCause, Subject, UnsentStep, first_required_class, missed_address, unsent_steps};
+use belfry_domain::workflow::{StepOutcome, TEST_SUFFIX};
 
 use super::record::ActiveRun;
 use crate::triggers::SkippedRecipients;
 use crate::triggers::record::Trigger;
-
-/// Returns the class of the first required `send` step at or after `from_step`.
-fn first_required_class<'w>(workflow: &'w Workflow, from_step: u8, policy: &Policy) -> Option<&'w str> {
-    let (_, send) = workflow.sends().find(|(index, send)| *index >= from_step && policy.is_required(&send.class))?;
-    Some(&send.class)
-}
 
 impl Trigger {
     /// Returns `None` for the test of a workflow, whose author sees the result.
@@ -25,9 +19,27 @@ impl Trigger {
         })
     }
 
+    pub(super) fn step_miss(&self, step: &UnsentStep<'_>, policy: &Policy) -> Option<Miss> {
+        let miss = self.miss(step.class, step.ending.miss_cause().filter(|_| step.is_required)?, 1)?;
+        Some(Miss { route: self.event_route(policy), ..miss })
+    }
+
+    /// Returns the route that made this trigger, if only one can have. A route's rate counts events, so it leaves out
+    /// the triggers for several people.
+    fn event_route(&self, policy: &Policy) -> Option<String> {
+        let source =
+            policy.sources.get(&self.content.requested_by).filter(|_| self.content.only_recipient.is_some())?;
+        let workflow = Some(&self.state.workflow);
+        let mut routes = source.routes.iter().filter(|(_, route)| !route.cancel && route.workflow.as_ref() == workflow);
+        let (name, _) = routes.next()?;
+        routes.next().is_none().then(|| name.clone())
+    }
+
     /// Returns the misses of those who got no run. An empty topic counts as one.
     pub(crate) fn audience_misses(&self, skipped: &SkippedRecipients, policy: &Policy) -> Vec<Miss> {
-        let Some(class) = first_required_class(&self.workflow, 0, policy) else { return Vec::new() };
+        let Some(class) = first_required_class(&self.workflow, 0, &|class| policy.is_required(class)) else {
+            return Vec::new();
+        };
         let SkippedRecipients { excluded: _, muted: _, other_region, invalid, empty_topics, invalid_profiles } =
             skipped;
         // Profiles are left out only with `partial`, whose response names them.
@@ -42,31 +54,43 @@ impl Trigger {
     }
 }
 
+/// What the next write of a run adds to its misses.
+#[derive(Default)]
+pub(super) struct UnsavedMisses {
+    pub misses: Vec<Miss>,
+    /// Whether a step had no address, and only [a later check](super::reach_check) can tell if that is a miss.
+    pub needs_reach_check: bool,
+}
+
 impl ActiveRun {
-    /// Returns the misses that the run's stored record does not have yet.
-    pub(super) fn unsaved_misses(&self, policy: &Policy) -> Vec<Miss> {
-        let workflow = &self.trigger.workflow;
+    pub(super) fn unsaved_misses(&self, policy: &Policy) -> UnsavedMisses {
+        let workflow = &*self.trigger.workflow;
         let state = self.state();
         let saved_state = self.record.saved.as_ref().map(|run| &run.state);
-        let mut misses = Vec::new();
-        for (index, record) in state.own_steps() {
-            if let Some(cause) = Subject::Step(record.outcome).miss_cause()
-                && saved_state.and_then(|saved| saved.outcome(index)) != Some(record.outcome)
-                && let Some((_, send)) = workflow.sends().find(|(step, _)| *step == index)
-                && policy.is_required(&send.class)
-            {
-                // Many people have no app, which is why such a workflow has another step.
-                let is_push = !send.channels.is_empty() && send.channel_kinds().iter().all(|channel| channel.is_push());
-                let lacks_app = cause == MissCause::NoAddress && is_push && workflow.sends().count() > 1;
-                misses.extend(self.trigger.miss(&send.class, if lacks_app { MissCause::NoDevice } else { cause }, 1));
+        let is_required = |class: &str| policy.is_required(class);
+        let steps = unsent_steps(&[(workflow, state)], &is_required);
+        let mut unsaved = UnsavedMisses::default();
+        for step in steps.iter().filter(|step| step.outcome != StepOutcome::NoAddress) {
+            if saved_state.and_then(|saved| saved.outcome(step.step)) != Some(step.outcome) {
+                unsaved.misses.extend(self.trigger.step_miss(step, policy));
             }
         }
-        if let Some(cause) = state.end().and_then(|end| Subject::RemainingSteps(end).miss_cause())
-            && saved_state.is_none_or(|saved| saved.end() != state.end())
-            && let Some(class) = first_required_class(workflow, state.unfinished_step(), policy)
+        let Some(end) = state.end().filter(|_| saved_state.is_none_or(|saved| saved.end().is_none())) else {
+            return unsaved;
+        };
+        if let Some(cause) = Subject::RemainingSteps(end).miss_cause()
+            && let Some(class) = first_required_class(workflow, state.unfinished_step(), &is_required)
         {
-            misses.extend(self.trigger.miss(class, cause, 1));
+            unsaved.misses.extend(self.trigger.miss(class, cause, 1));
         }
-        misses
+        if let Some(step) = missed_address(&steps) {
+            let has_other_message = state.sends().next().is_some() || state.first_step > 0 || state.batch().is_some();
+            // A failed run's due time is taken: it says when to discard the run.
+            unsaved.needs_reach_check = has_other_message && !self.record.value.is_dead_letter();
+            if !unsaved.needs_reach_check {
+                unsaved.misses.extend(self.trigger.step_miss(&step, policy));
+            }
+        }
+        unsaved
     }
 }

@@ -10,6 +10,7 @@ mod misses;
 mod preparation;
 pub(crate) mod progress;
 mod reach;
+mod reach_check;
 mod recipient_deletion;
 pub(crate) mod record;
 pub(crate) mod runner;

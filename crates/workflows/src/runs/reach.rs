@@ -1,10 +1,12 @@
 //! Whom a trigger has reached. Nothing is stored for this: it is derived from a page of runs and their notifications.
 
+use belfry_core::endings::load_ending_context;
+use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
-use belfry_domain::ending::{Ending, MissCause, Subject};
+use belfry_domain::ending::{Ending, MissCause, Subject, UnsentStep, unsent_steps};
 use belfry_domain::workflow::{RunEnd, RunId};
-use belfry_domain::{ChannelKind, Delivery, NotificationId, UnixMs};
+use belfry_domain::{NotificationId, UnixMs};
 use futures::future::try_join_all;
 
 use super::views::{RunView, Runs};
@@ -19,8 +21,7 @@ pub struct Unreached {
     pub reason: String,
 }
 
-/// If a person's messages differ, the variant declared first applies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnreachedKind {
     Pending,
     Unknown,
@@ -40,6 +41,20 @@ impl UnreachedKind {
     }
 }
 
+/// A person's first run, and the runs that continue its batches.
+pub(super) struct PersonRuns {
+    pub runs: Vec<RunView>,
+    /// False if the record of a later run has expired.
+    is_complete: bool,
+}
+
+impl PersonRuns {
+    pub fn unsent_steps(&self, policy: &Policy) -> Vec<UnsentStep<'_>> {
+        let runs = Vec::from_iter(self.runs.iter().map(|run| (&*run.workflow, &run.state)));
+        unsent_steps(&runs, &|class| policy.is_required(class))
+    }
+}
+
 /// What became of one step or delivery.
 struct Finding {
     /// `None` while it waits.
@@ -55,27 +70,24 @@ impl Finding {
 
 /// Returns `None` if the person was reached.
 fn summarize(findings: &[Finding]) -> Option<Unreached> {
-    let mut kind = UnreachedKind::NotWanted;
-    for finding in findings {
-        kind = kind.min(match finding.ending {
-            Some(Ending::Reached) => return None,
-            None => UnreachedKind::Pending,
-            Some(Ending::Unknown) => UnreachedKind::Unknown,
-            Some(Ending::Missed(cause)) => UnreachedKind::Missed(cause),
-            Some(Ending::NotWanted) => UnreachedKind::NotWanted,
-        });
-    }
+    let kind = match Ending::best(findings.iter().map(|finding| finding.ending)) {
+        Some(Ending::Reached) => return None,
+        None => UnreachedKind::Pending,
+        Some(Ending::Unknown) => UnreachedKind::Unknown,
+        Some(Ending::Missed(cause)) => UnreachedKind::Missed(cause),
+        Some(Ending::NotWanted) => UnreachedKind::NotWanted,
+    };
     let sentences = Vec::from_iter(findings.iter().map(|finding| finding.sentence.as_str()));
     Some(Unreached { kind, reason: sentences.join(" ") })
 }
 
 /// Returns the findings that the run itself records: its unsent steps, and where it waits or was stopped.
-fn step_findings(run: &RunView, format_time: FormatTime<'_>) -> Vec<Finding> {
+fn step_findings(run: &RunView, unsent: &[&UnsentStep<'_>], format_time: FormatTime<'_>) -> Vec<Finding> {
     let steps = run.explain(format_time);
     let mut findings = Vec::new();
-    for step in steps.iter().filter(|step| step.kind == "send" && run.state.inherited_from(step.step).is_none()) {
-        if let ending @ Some(_) = run.state.outcome(step.step).and_then(|outcome| Subject::Step(outcome).ending()) {
-            findings.push(Finding { ending, sentence: format!("Step {}.", step.sentence) });
+    for step in &steps {
+        if let Some(unsent) = unsent.iter().find(|unsent| unsent.step == step.step) {
+            findings.push(Finding { ending: Some(unsent.ending), sentence: format!("Step {}.", step.sentence) });
         }
     }
     let ending = run.state.end().and_then(|end| Subject::RemainingSteps(end).ending());
@@ -122,7 +134,8 @@ impl Runs {
         run: &RunView,
         format_time: FormatTime<'_>,
     ) -> Result<Option<Unreached>> {
-        let Some(mut unreached) = summarize(&self.person_findings(owner, run.clone(), format_time).await?) else {
+        let person = self.load_person_runs(owner, run.clone()).await?;
+        let Some(mut unreached) = summarize(&self.person_findings(owner, &person, format_time).await?) else {
             return Ok(None);
         };
         if matches!(unreached.kind, UnreachedKind::Pending | UnreachedKind::Missed(MissCause::NoAddress))
@@ -133,74 +146,71 @@ impl Runs {
         Ok(Some(unreached))
     }
 
-    /// Returns the findings of a person's first run, and of the runs that continue its batches.
+    pub(super) async fn load_person_runs(&self, owner: &Owner, mut run: RunView) -> Result<PersonRuns> {
+        let trigger = run.trigger;
+        let mut runs = Vec::new();
+        loop {
+            // Only a single run's view has the details of a failure.
+            if matches!(run.state.end(), Some(RunEnd::Failed(_))) {
+                run = Box::pin(self.get_run(owner, run.id)).await?.unwrap_or(run);
+            }
+            let handed_on_to = (!run.continued_in.is_empty()).then(|| run.id.for_item(trigger));
+            let next_id = run.merged_into.or(handed_on_to);
+            runs.push(run);
+            let Some(next_id) = next_id else { return Ok(PersonRuns { runs, is_complete: true }) };
+            match self.run_records.load_runs(owner, vec![next_id.0]).await?.pop() {
+                Some(next_run) => run = RunView::new(&next_run),
+                None => return Ok(PersonRuns { runs, is_complete: false }),
+            }
+        }
+    }
+
+    /// Returns `None` if the person may still be reached.
+    pub(super) async fn person_ending(&self, owner: &Owner, person: &PersonRuns) -> Result<Option<Ending>> {
+        let findings = self.person_findings(owner, person, &|_| String::new()).await?;
+        Ok(Ending::best(findings.iter().map(|finding| finding.ending)))
+    }
+
     async fn person_findings(
         &self,
         owner: &Owner,
-        mut run: RunView,
+        person: &PersonRuns,
         format_time: FormatTime<'_>,
     ) -> Result<Vec<Finding>> {
-        let trigger = run.trigger;
+        let unsent = person.unsent_steps(&(self.progress.policy)());
         let mut findings = Vec::new();
-        loop {
+        for (run_index, run) in person.runs.iter().enumerate() {
             for (step, id) in run.notifications() {
                 if run.state.inherited_from(step).is_none() {
-                    match self.message_findings(owner, id, None).await? {
+                    match self.message_findings(owner, id).await? {
                         Some(of_message) => findings.extend(of_message),
                         None => findings.push(self.finding_after_expiry(owner, run.id, step).await?),
                     }
                 }
             }
-            // Only a single run's view has the details of a failure.
-            if matches!(run.state.end(), Some(RunEnd::Failed(_))) {
-                run = Box::pin(self.get_run(owner, run.id)).await?.unwrap_or(run);
-            }
-            findings.extend(step_findings(&run, format_time));
-            let handed_on_to = (!run.continued_in.is_empty()).then(|| run.id.for_item(trigger));
-            let Some(next_id) = run.merged_into.or(handed_on_to) else { return Ok(findings) };
-            let Some(next_run) = self.run_records.load_runs(owner, vec![next_id.0]).await?.pop() else {
-                findings.push(Finding::without_record("batch"));
-                return Ok(findings);
-            };
-            run = RunView::new(&next_run);
+            let of_run = Vec::from_iter(unsent.iter().filter(|step| step.run_index == run_index));
+            findings.extend(step_findings(run, &of_run, format_time));
         }
+        if !person.is_complete {
+            findings.push(Finding::without_record("batch"));
+        }
+        Ok(findings)
     }
 
-    /// Returns a finding for each of the person's deliveries, on `channel` if given. `None` if the record has expired.
-    async fn message_findings(
-        &self,
-        owner: &Owner,
-        id: NotificationId,
-        channel: Option<ChannelKind>,
-    ) -> Result<Option<Vec<Finding>>> {
+    /// Returns a finding for each of the message's deliveries and skipped channels. `None` if the record has expired.
+    async fn message_findings(&self, owner: &Owner, id: NotificationId) -> Result<Option<Vec<Finding>>> {
         let Some(record) = self.deliveries.read(owner, id).await? else { return Ok(None) };
+        let policy = (self.progress.policy)();
+        let context = load_ending_context(&*self.deliveries, &policy, owner, std::slice::from_ref(&record)).await?;
         let mut findings = Vec::new();
-        for delivery in &record.deliveries {
-            if delivery.is_cc_or_bcc() || channel.is_some_and(|channel| channel != delivery.channel) {
-                continue;
-            }
-            if let Some(digest) = delivery.merged_into() {
-                let of_digest = Box::pin(self.message_findings(owner, digest, Some(delivery.channel))).await?;
-                findings.extend(of_digest.unwrap_or_else(|| vec![Finding::without_record("digest")]));
-            } else {
-                findings.push(self.delivery_finding(owner, delivery));
-            }
+        for (delivery, ending) in context.deliveries(&record) {
+            findings.push(Finding { ending, sentence: format!("{}: {}", delivery.channel, delivery.explain_state()) });
         }
         for (channel, reason) in record.notification.workflow.iter().flat_map(|origin| &origin.skipped_channels) {
             let sentence = format!("Not sent by {channel}: {}.", reason.description());
             findings.push(Finding { ending: Subject::SkippedChannel(*reason).ending(), sentence });
         }
         Ok(Some(findings))
-    }
-
-    fn delivery_finding(&self, owner: &Owner, delivery: &Delivery) -> Finding {
-        let ending = match Subject::Delivery(delivery).ending() {
-            Some(Ending::Reached) if (self.progress.policy)().fell_back_to_outbox(delivery, &owner.environment) => {
-                Some(Ending::Missed(MissCause::NoProvider))
-            }
-            ending => ending,
-        };
-        Finding { ending, sentence: format!("{}: {}", delivery.channel.name(), delivery.explain_state()) }
     }
 
     /// A tombstone can prove that a message was sent. It cannot prove the opposite, because it has only the state of

@@ -195,6 +195,8 @@ pub(crate) struct ActiveRun {
     pub progress_check_at: Option<UnixMs>,
     /// Set if the run is to be stored, and to try its `send` step again at this time.
     pub retry_at: Option<UnixMs>,
+    /// Set if the run has ended, and is due for a [reach check](super::reach_check) at this time.
+    pub reach_check_at: Option<UnixMs>,
     pub step_data: Option<Arc<StepData>>,
     /// The [`Self::sources`] for which an `exit_on` event has arrived. Empty until [`load_exits`].
     pub exits: BTreeMap<TriggerId, RunEnd>,
@@ -215,6 +217,7 @@ impl ActiveRun {
             frequencies: BTreeMap::new(),
             progress_check_at: None,
             retry_at: None,
+            reach_check_at: None,
             step_data: None,
             exits: BTreeMap::new(),
             read_at: UnixMs(0),
@@ -307,7 +310,7 @@ impl ActiveRun {
             }
             RunStatus::Batched { .. } => self.progress_check_at?,
             RunStatus::Ended { at, .. } if run.is_dead_letter() => at.plus(self.trigger.state.window),
-            RunStatus::Ended { .. } => return None,
+            RunStatus::Ended { .. } => self.reach_check_at?,
         };
         Some(Due { queue: self.trigger.run_queue(run.is_bulk), at })
     }
@@ -335,7 +338,11 @@ impl RunRecords {
             change.events.push(WorkflowEvent::RunEnded { trigger: run.trigger.id, run: run.id(), outcome: end.name() });
             self.run_events.put_run_events(change, run, end);
         }
-        change.misses.extend(run.unsaved_misses(&(self.policy)()));
+        let unsaved = run.unsaved_misses(&(self.policy)());
+        change.misses.extend(unsaved.misses);
+        if unsaved.needs_reach_check {
+            run.schedule_reach_check(self.clock.now());
+        }
         run.record.value.updated_at = self.clock.now();
         run.record.value.is_recoverable = self.has_separate_store;
         let (due, trigger, recipient_list) = (run.due(runnable_due_at), &run.trigger, run.recipient_list);

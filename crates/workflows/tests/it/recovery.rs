@@ -14,6 +14,7 @@ use belfry_core::system::SystemTasks;
 use belfry_core::worker::Supervisor;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::digest::DigestRules;
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::escalation::{Escalation, EscalationDecision, EscalationStep, SkipCondition};
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::outcome::DuplicateProtection;
@@ -151,6 +152,7 @@ async fn a_replacement_keeps_its_escalation_order_and_the_times_that_follow_from
                 let context = StepContext {
                     now: new.due_at,
                     jitter: 0,
+                    outbox: OutboxUse::Chosen,
                     expects_receipts: false,
                     duplicate_protection: DuplicateProtection::None,
                 };

@@ -185,6 +185,25 @@ fn a_route_that_loses_its_addresses_alerts_among_many_other_messages() {
 }
 
 #[test]
+fn a_workflow_route_that_loses_its_addresses_is_named_in_the_alert() {
+    let broker = RedisServer::start_default();
+    let route = "[routes.placed]\ntype = 'placed'\nworkflow = 'w'\nto.recipients = '/data/user'\n";
+    let site = start(&broker, "", route);
+    site.define("receipt", &[send_step(&["email"])]);
+    site.server.put("/v1/recipients/bob", &json!({"name": "Bob"}));
+    let data = json!({"user": "bob"});
+    publish(&broker.url(), (0..5).map(|id| event("placed", json!({"id": id.to_string(), "data": data}))));
+    wait_for_events(&site, "accepted", 5);
+    site.expect_reported("5 no_address", "required_missed no_address");
+    wait_until("the alert names the route", TIMEOUT, || {
+        incidents(&site, IncidentKind::RequiredMissed)
+            .concat()
+            .contains("5 of 5 messages of the event route placed")
+            .then_some(())
+    });
+}
+
+#[test]
 fn the_counters_of_routes_are_bounded_and_no_miss_is_kept_without_its_total() {
     let counter = OutcomeCounter::default();
     let owner = Owner { tenant: "default".into(), environment: "live".into() };

@@ -1,7 +1,9 @@
 //! A required message is sent, or someone is told.
 
+mod agreement;
 mod endings;
 mod events;
+mod fallbacks;
 mod rates;
 mod reach;
 mod scenarios;
@@ -18,7 +20,8 @@ use belfry_test_support::wait::wait_with_progress;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use crate::server::LiveServer;
+use crate::cli::belfry_command;
+use crate::server::{KEY, LiveServer};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
 const ANN: &str = "ann@example.com";
@@ -68,6 +71,16 @@ impl Installation {
         format!("/v1/notifications/{}", self.post("/v1/notifications", &receipt(fields))["id"].as_str().unwrap())
     }
 
+    /// Runs a command against the server, and returns its output.
+    fn run(&self, arguments: &str) -> String {
+        let env = [("BELFRY_SERVER", &*self.server.url()), ("BELFRY_API_KEY", KEY)];
+        let output =
+            belfry_command(self.server.dir.path(), &Vec::from_iter(arguments.split(' ')), &env).output().unwrap();
+        // After a jump of the clock, `status` can exit with "not ready".
+        assert!(output.status.success() || arguments.starts_with("status"), "{arguments}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
     fn block(&self, email: &str) {
         self.post("/v1/suppressions", &json!({"channel": "email", "address": email, "kind": "manual"}));
     }
@@ -94,9 +107,7 @@ impl Installation {
     /// Returns the stored misses, as in `2 bad_address, 1 no_address`.
     fn missed(&self) -> String {
         self.server.runtime.block_on(self.server.app().admin.flush_all_outcomes());
-        let report = self.server.get("/v1/missed?range=90d");
-        let groups = report["data"].as_array().unwrap().iter();
-        sorted_list(groups.map(|group| format!("{} {}", group["count"], group["cause"].as_str().unwrap())))
+        describe_groups(&self.server.get("/v1/missed?range=90d")["data"])
     }
 
     /// Like [`Self::missed`], from the metric.
@@ -128,6 +139,11 @@ impl Installation {
         });
         assert_eq!(unexpected, []);
     }
+}
+
+fn describe_groups(groups: &Value) -> String {
+    let groups = groups.as_array().into_iter().flatten();
+    sorted_list(groups.map(|group| format!("{} {}", group["count"], group["cause"].as_str().unwrap())))
 }
 
 fn sorted_list(items: impl Iterator<Item = String>) -> String {

@@ -1,15 +1,12 @@
 //! The list of the people whom a trigger has not reached, and the commands that lead to it.
 
-use belfry_test_support::programs::stdout_of;
 use belfry_test_support::wait::wait_with_progress;
 use serde_json::{Value, json};
 
 use super::{Installation, REAL_EMAIL, TIMEOUT, send_step};
-use crate::cli::belfry_command;
-use crate::server::KEY;
 
 /// Waits until the list, read in pages of two runs, has these people with their kinds and causes.
-fn expect_people(site: &Installation, trigger: &str, reached: bool, expected: &[&str]) {
+pub(super) fn expect_people(site: &Installation, trigger: &str, reached: bool, expected: &[&str]) {
     wait_with_progress(&format!("the list is {expected:?}"), TIMEOUT, || {
         let mut people = Vec::new();
         let mut cursor = Some(String::new());
@@ -119,9 +116,9 @@ fn neither_a_copy_nor_a_fallback_to_the_outbox_reaches_a_person() {
     let bob = json!({"id": "bob", "email": "bob@example.com"});
     let trigger = site.trigger(json!({"to": {"recipients": [bob]}, "cc": ["office@example.com"]}));
     wait_with_progress("the copy is sent", TIMEOUT, || site.relay.messages().pop().ok_or(()));
-    expect_people(&site, &trigger, false, &["bob missed no_address"]);
+    expect_people(&site, &trigger, false, &["bob missed suppressed"]);
     let trigger = site.trigger(json!({"to": {"recipients": [{"id": "cy", "phone": "+12025550199"}]}}));
-    expect_people(&site, &trigger, false, &["cy missed no_address"]);
+    expect_people(&site, &trigger, false, &["cy missed no_provider"]);
 }
 
 #[test]
@@ -133,10 +130,7 @@ fn status_names_the_commands_that_find_the_misses() {
         json!({"to": {"recipients": [{"id": "bob", "email": "bob@example.com"}, {"id": "dee", "name": "Dee"}]}}),
     );
     site.expect_reported("1 no_address, 1 suppressed", "");
-    let run = |arguments: &str| {
-        let env = [("BELFRY_SERVER", &*site.server.url()), ("BELFRY_API_KEY", KEY)];
-        stdout_of(&mut belfry_command(site.server.dir.path(), &Vec::from_iter(arguments.split(' ')), &env))
-    };
+    let run = |arguments: &str| site.run(arguments);
     let status = run("status");
     assert!(status.contains("missed in the last 24 hours: 2"), "{status}");
     let details: String = status.lines().filter_map(|line| line.strip_prefix("    belfry ")).map(run).collect();

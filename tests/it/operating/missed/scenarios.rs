@@ -27,7 +27,7 @@ fn broadcast_request(fields: Value) -> Value {
 }
 
 /// Starts a broadcast, and returns its path.
-fn start_broadcast(site: &Installation, fields: Value, rows: &Value) -> String {
+pub(super) fn start_broadcast(site: &Installation, fields: Value, rows: &Value) -> String {
     let broadcast = site.server.post("/v1/broadcasts", "invoices", &broadcast_request(fields));
     let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
     site.server.put(&format!("{path}/audience"), rows);

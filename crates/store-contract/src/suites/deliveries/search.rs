@@ -39,7 +39,7 @@ fn record_ids(records: &[belfry_domain::notification::NotificationRecord]) -> Ve
 
 /// Collects the ids from all pages, and asserts that no page exceeds the limit.
 async fn search_all(h: &Harness, mut query: SearchQuery) -> Vec<NotificationId> {
-    if query.state.is_none() && !query.only_missed {
+    if query.state.is_none() && query.only_missed.is_none() {
         h.finish_and_move(&query).await;
     }
     let mut found_ids = Vec::new();
@@ -216,7 +216,10 @@ async fn the_state_filter_uses_the_state_of_the_notification(h: Harness) {
     ] {
         assert_eq!(search_all(&h, SearchQuery { state: Some(state), ..query_all(acme()) }).await, expected, "{state}");
     }
-    assert_eq!(search_all(&h, SearchQuery { only_missed: true, ..query_all(acme()) }).await, [bounced_id]);
+    assert_eq!(
+        search_all(&h, SearchQuery { only_missed: Some(Default::default()), ..query_all(acme()) }).await,
+        [bounced_id]
+    );
 }
 
 async fn search_never_returns_another_owners_notifications(h: Harness) {
