@@ -337,6 +337,7 @@ impl AppComponents {
             deliveries: self.stores.deliveries.clone(),
             vault: Some(self.vault.clone()),
             loss_gate: self.stores.loss_gate.clone(),
+            format: self.format.clone(),
             wake_queue: services.wake_queue.clone(),
             paces: self.stores.paces.clone(),
             caps: self.stores.caps.clone(),

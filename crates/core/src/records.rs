@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use crate::crypto::vault::Vault;
 use crate::facts::Fact;
 use crate::history_mark::HistoryLoss;
-use crate::observe::misses::Miss;
+use crate::observe::misses::{CONFIRMATION_DELAYS_MS, Miss};
 use crate::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use crate::ports::StoreError;
 use crate::ports::clock::Clock;
@@ -29,9 +29,6 @@ pub type Result<T> = std::result::Result<T, StoreError>;
 
 /// Maximum number of attempts at a compare-and-set that keeps losing to other writers.
 pub const MAX_WRITE_ATTEMPTS: usize = 32;
-
-/// The delay before each repeat of a transaction that has misses to report and whose result is unknown.
-const CONFIRMATION_DELAYS_MS: [u64; 6] = [0, 20, 50, 100, 300, 500];
 
 pub trait Record: Clone + Send {
     fn encode(&self) -> Vec<u8>;

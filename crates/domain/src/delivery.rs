@@ -190,8 +190,7 @@ pub struct Delivery {
     pub clicked_at: Option<UnixMs>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsubscribed_at: Option<UnixMs>,
-    /// Makes two clicks or receipts in one millisecond different writes. A store confirms an identical write as a
-    /// retry, and both would be counted.
+    /// See [`Transition::make_unique`](crate::Transition::make_unique).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub engagement_nonce: Option<u32>,
 }

@@ -9,17 +9,18 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{LaneDepth, WriteResult};
+use belfry_core::ports::deliveries::LaneDepth;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::{DeferReason, StopRequest};
 use belfry_domain::escalation::EscalationDecision;
 use belfry_domain::step::{ExpiryAction, Transition};
 use belfry_domain::subject::CallSubject;
-use belfry_domain::{Class, Delivery, DeliveryEvent, Lane, Notification, UnixMs, step};
+use belfry_domain::{Class, Delivery, DeliveryEvent, Lane, Notification, UnixMs};
 use futures::future::join_all;
 
 use crate::EngineState;
 use crate::settle::SharedState;
+use crate::unclaimed::UnclaimedWrite;
 use crate::unwanted::{self, Unwanted};
 
 /// How long a lane's oldest due delivery must have waited before the lane is scanned.
@@ -81,21 +82,16 @@ async fn end_deliveries(engine: &EngineState, mut expired: Vec<(Delivery, Notifi
     expired.retain(|(delivery, _)| restored_at.is_none_or(|restored_at| delivery.due_at > restored_at));
     let mut decisions = Vec::new();
     for (delivery, notification) in &expired {
-        decisions
-            .push(async move { Some((transition_at_expiry(engine, delivery, notification).await?, notification)) });
+        decisions.push(async move {
+            let transition = transition_at_expiry(engine, delivery, notification).await?;
+            Some(UnclaimedWrite { request: transition.next.clone(), transition, notification: Some(notification) })
+        });
     }
-    let transitions = Vec::from_iter(join_all(decisions).await.into_iter().flatten());
-    if transitions.is_empty() {
+    let writes = Vec::from_iter(join_all(decisions).await.into_iter().flatten());
+    if writes.is_empty() {
         return Ok(());
     }
-    let results = store.apply(transitions.iter().map(|(transition, _)| transition.next.clone()).collect()).await?;
-    for ((transition, notification), result) in transitions.into_iter().zip(results) {
-        if result == WriteResult::Done {
-            engine.deps.telemetry.count_stages(&transition.next, (&transition).into(), Some(notification));
-            engine.emit_transition_events(&transition.next, transition.telemetry);
-        }
-    }
-    Ok(())
+    engine.write_unclaimed(writes, |deliveries| store.apply(deliveries)).await
 }
 
 async fn transition_at_expiry(
@@ -116,7 +112,7 @@ async fn transition_at_expiry(
             None => ExpiryAction::Expire { held_by: find_hold(engine, delivery, notification, &class) },
         },
     };
-    step(delivery, &class, DeliveryEvent::ExpiryPassed(action), engine.step_context(None)).ok()
+    engine.unclaimed_step(delivery, &class, DeliveryEvent::ExpiryPassed(action), engine.step_context(None))
 }
 
 /// Returns what holds the delivery, as far as this node knows.

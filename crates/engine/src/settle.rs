@@ -256,8 +256,7 @@ impl EngineState {
             };
             match self.deps.deliveries.apply(vec![transition.next.clone()]).await {
                 Ok(write_results) if write_results.first() == Some(&WriteResult::Done) => {
-                    self.deps.telemetry.count_stages(&transition.next, (&transition).into(), None);
-                    self.emit_transition_events(&transition.next, transition.telemetry);
+                    self.report_transition(transition, None);
                     return Ok(());
                 }
                 Ok(_) => {}

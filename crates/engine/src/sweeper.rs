@@ -25,6 +25,7 @@ use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, Lane, UnixMs, st
 
 use crate::attempt::class_for_provider;
 use crate::settle::SharedState;
+use crate::unclaimed::UnclaimedWrite;
 use crate::{EngineState, expiry, receipt_polling};
 
 /// Maximum number of claims watched at once. Exceeds the total delivery concurrency of all nodes.
@@ -121,7 +122,6 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
         let deliveries = load_claimed_deliveries(engine, batch).await?;
         let deliveries_by_id: HashMap<DeliveryId, Delivery> =
             deliveries.into_iter().map(|delivery| (delivery.id, delivery)).collect();
-        let mut transitions = Vec::new();
         let mut writes = Vec::new();
         for active_claim in batch {
             let Some(delivery) = deliveries_by_id.get(&active_claim.id) else { continue };
@@ -133,18 +133,12 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
             // Pass the provider's settings: an early receipt may move the delivery to `accepted`, and they decide
             // whether more receipts are expected.
             let context = engine.step_context(provider);
-            // An error means that the attempt's outcome was recorded after the claim was listed.
-            let Ok(transition) = step(delivery, &class, event, context) else { continue };
-            writes.push(ReclaimRequest { next: transition.next.clone(), observed: active_claim.clone() });
-            transitions.push(transition);
+            // There is no transition if the attempt's outcome was recorded after the claim was listed.
+            let Some(transition) = engine.unclaimed_step(delivery, &class, event, context) else { continue };
+            let request = ReclaimRequest { next: transition.next.clone(), observed: active_claim.clone() };
+            writes.push(UnclaimedWrite { request, transition, notification: None });
         }
-        let write_results = engine.deps.deliveries.reclaim(writes).await?;
-        for (transition, result) in transitions.into_iter().zip(write_results) {
-            if result == WriteResult::Done {
-                engine.deps.telemetry.count_stages(&transition.next, (&transition).into(), None);
-                engine.emit_transition_events(&transition.next, transition.telemetry);
-            }
-        }
+        engine.write_unclaimed(writes, |requests| engine.deps.deliveries.reclaim(requests)).await?;
         engine.request_isolated_claim();
     }
     Ok(())

@@ -60,6 +60,9 @@ impl Miss {
     }
 }
 
+/// The delay before each repeat of a write that has a miss to report and whose result is unknown.
+pub const CONFIRMATION_DELAYS_MS: [u64; 6] = [0, 20, 50, 100, 300, 500];
+
 impl From<Miss> for TelemetryEvent {
     fn from(miss: Miss) -> Self {
         Self::RequiredMissed(Box::new(miss))

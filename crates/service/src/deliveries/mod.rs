@@ -183,9 +183,8 @@ impl DeliveryService {
                 .map_or(DuplicateProtection::None, |provider| provider.adapter.duplicate_protection()),
         };
         let mut transition = step(delivery, &class, event, step_context)?;
-        let is_counted = !transition.reached.is_empty() || transition.miss.is_some();
-        if is_counted && self.platform.format.is_known_to_allow(StoreFormat::V0_3) {
-            transition.next.engagement_nonce = u32::try_from(step_context.jitter >> 32).ok();
+        if self.platform.format.is_known_to_allow(StoreFormat::V0_3) {
+            transition.make_unique(step_context.jitter);
         }
         Ok(transition)
     }
