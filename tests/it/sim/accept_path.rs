@@ -33,6 +33,9 @@ use super::bugs::Bug;
 use super::executor::NodeId;
 use super::world::{NodeRuntime, World};
 
+/// An idempotency key with this prefix is also the id of the intent's recipient.
+pub const RECIPIENT_KEY_PREFIX: &str = "person-";
+
 /// A notification that a simulated caller wants sent.
 #[derive(Clone, Debug)]
 pub struct Intent {
@@ -48,6 +51,25 @@ pub struct Intent {
     /// Number of duplicate requests sent after the acknowledgement.
     pub duplicate_count: u64,
     pub should_cancel: bool,
+}
+
+impl Intent {
+    /// Returns the JSON fields of `to`.
+    fn recipient_fields(&self) -> String {
+        let address_field = match self.channel {
+            ChannelKind::Email => {
+                let name = self.key.strip_prefix("to-").and_then(|rest| rest.split('/').next());
+                format!(r#""email":"{}@example.com""#, name.unwrap_or("ann"))
+            }
+            ChannelKind::Webhook => r#""webhook":"endpoint:shop""#.to_owned(),
+            _ => r#""phone":"+46701234567""#.to_owned(),
+        };
+        if self.key.starts_with(RECIPIENT_KEY_PREFIX) {
+            format!(r#""recipient":"{}",{address_field}"#, self.key)
+        } else {
+            address_field
+        }
+    }
 }
 
 pub struct AcceptPath {
@@ -158,19 +180,12 @@ impl AcceptPath {
             namespace,
             key_id: "key_000000000000".into(),
         };
-        let address_field = match intent.channel {
-            ChannelKind::Email => {
-                let name = intent.key.strip_prefix("to-").and_then(|rest| rest.split('/').next());
-                format!(r#""email":"{}@example.com""#, name.unwrap_or("ann"))
-            }
-            ChannelKind::Webhook => r#""webhook":"endpoint:shop""#.to_owned(),
-            _ => r#""phone":"+46701234567""#.to_owned(),
-        };
+        let recipient_fields = intent.recipient_fields();
         let content_fields = self.content_fields(intent);
         let (class, channel, key) = (intent.class, intent.channel, &intent.key);
         let send_at = self.send_at_field(intent);
         let body = format!(
-            r#"{{"class":"{class}",{send_at}"to":{{{address_field}}},"channels":["{channel}"],"reference":"{key}",{content_fields}}}"#
+            r#"{{"class":"{class}",{send_at}"to":{{{recipient_fields}}},"channels":["{channel}"],"reference":"{key}",{content_fields}}}"#
         );
         let body = match self.policy.admission_rules(class).escalation {
             Some(_) => serde_json::json!({"class": class, "to": {"email": "ann@example.com", "phone": "+46701234567"},

@@ -25,7 +25,7 @@ fn class(name: &str, order: SendOrder, priority: Priority) -> Class {
         receipt_window: Duration::from_secs(30),
         content_retention: Duration::from_secs(3600),
         channels: vec![ChannelKind::Email],
-        required: false,
+        required: name != "marketing",
         budget_exempt: false,
     }
 }

@@ -23,8 +23,8 @@ use futures::FutureExt as _;
 use super::accept_path::{AcceptPath, Intent};
 use super::executor::{NodeId, SplitMix64, WORLD};
 use super::faulty_store::FaultyStore;
-use super::invariants;
 use super::scenario::{RunPlan, SimRun, owner};
+use super::{invariants, misses};
 
 const CHUNK_COUNT: u32 = 4;
 const ROWS_PER_CHUNK: u32 = 6;
@@ -239,6 +239,7 @@ fn run_and_check(plan: RunPlan, class: &'static str, send_plan: BroadcastPlan) -
     run.world.observations().acknowledged_ids.extend(acknowledged_rows);
     let mut violations = invariants::violations(&run, &row_intents(class), finished);
     violations.extend(broadcast_mismatches(&run));
+    violations.extend(misses::violations(&run));
     (run, violations)
 }
 

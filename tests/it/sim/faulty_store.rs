@@ -30,6 +30,7 @@ use belfry_store_sqlite::SqliteStore;
 use super::bugs::Bug;
 use super::executor::{NodeId, WORLD};
 use super::history::SimRedis;
+use super::misses::recording::ended_ids;
 use super::workflows::faults::{Point, WorkflowFaults};
 use super::world::{AcceptFault, Failover, LEASE_DURATION, Phase, World};
 
@@ -206,6 +207,7 @@ impl DeliveryStore for FaultyStore {
                 return Ok(offer.decline(self.inner.accept(batch).await?));
             }
             let accepted = self.inner.accept_and_claim(batch, offer).await?;
+            self.record_reads(accepted.claims.iter().flatten().map(|claim| claim.delivery.id));
             let phase = if accepted.claims.iter().any(Option::is_some) { Phase::Claimed } else { Phase::Committed };
             let previous_phase = self.world.observations().phase;
             self.world.observations().phase = previous_phase.max(Some(phase));
@@ -226,6 +228,7 @@ impl DeliveryStore for FaultyStore {
                 Some(redis) => redis.claim(self.node, request),
                 None => self.inner.claim(request).await?,
             };
+            self.record_reads(claim_batch.claims.iter().map(|claim| claim.delivery.id));
             let needs_confirmation = !matches!(world.observations().failover, Failover::Never);
             claim_batch.claims.iter_mut().for_each(|claim| claim.awaits_durability = needs_confirmation);
             if !claim_batch.claims.is_empty() {
@@ -271,7 +274,7 @@ impl DeliveryStore for FaultyStore {
 
     async fn settle(&self, batch: Vec<SettleRequest>) -> Result<Vec<WriteResult>, StoreError> {
         let world = self.world.clone();
-        self.with_faults(async {
+        self.write_deliveries(ended_ids(batch.iter().map(|request| &*request.next)), async {
             let results = match self.bug {
                 Some(Bug::NoFence) => self.settle_without_fence(batch).await?,
                 _ => self.inner.settle(batch).await?,
@@ -286,7 +289,7 @@ impl DeliveryStore for FaultyStore {
         if self.bug == Some(Bug::UnmarkedItems) && batch.iter().any(|delivery| delivery.merging_into().is_some()) {
             return Ok(vec![WriteResult::Done; batch.len()]);
         }
-        self.with_faults(self.inner.apply(batch)).await
+        self.write_deliveries(ended_ids(&batch), self.inner.apply(batch)).await
     }
 
     async fn list_active_claims(&self, limit: u32) -> Result<Vec<ActiveClaim>, StoreError> {
@@ -305,7 +308,8 @@ impl DeliveryStore for FaultyStore {
                 }
             }
         }
-        self.with_faults(self.inner.reclaim(batch)).await
+        self.world.observations().ledger.possibly_sent.extend(batch.iter().map(|request| request.next.id));
+        self.write_deliveries(ended_ids(batch.iter().map(|request| &request.next)), self.inner.reclaim(batch)).await
     }
 
     async fn load(&self, ids: Vec<DeliveryId>) -> Result<Vec<Delivery>, StoreError> {
@@ -395,7 +399,18 @@ impl DueIndex for FaultyStore {
         now: UnixMs,
         after: Option<&str>,
     ) -> Result<WaitingPage, StoreError> {
-        self.with_faults(self.inner.list_expired(lane, now, after)).await
+        let mut page = self.with_faults(self.inner.list_expired(lane, now, after)).await?;
+        self.record_reads(page.deliveries.iter().map(|(delivery, _)| delivery.id));
+        match self.bug {
+            Some(Bug::HeldNeverExpires) => page.deliveries.clear(),
+            Some(Bug::BlockIgnoredAtExpiry) => {
+                // Without the recipient's id, the scan cannot find their block.
+                let notifications = page.deliveries.iter_mut().filter_map(|(_, notification)| notification.as_mut());
+                notifications.for_each(|notification| notification.recipient = None);
+            }
+            _ => {}
+        }
+        Ok(page)
     }
 }
 

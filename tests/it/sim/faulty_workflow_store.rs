@@ -9,7 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::records::{
-    CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction, WorkQueue,
+    CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, RecordWrite, TakeDueRequest, Transaction, WorkQueue,
 };
 use belfry_core::ports::topics::{
     RecipientTopic, Subscriber, SubscriberChangeCounts, SubscriberChanges, TopicPage, TopicStore, TopicSummary,
@@ -79,8 +79,11 @@ impl TopicStore for FaultyStore {
 
 /// Whether the transaction's first write puts a record in one of these shared queues, or a group's equivalent.
 fn is_queued_in(transaction: &Transaction, queues: [WorkQueue; 2]) -> bool {
-    let shared =
-        transaction.writes[0].due.and_then(|due| Some(WorkQueue::new(due.queue.tier(), None, due.queue.kind()?)));
+    puts_in_queue(&transaction.writes[0], queues)
+}
+
+pub(super) fn puts_in_queue(write: &RecordWrite, queues: [WorkQueue; 2]) -> bool {
+    let shared = write.due.and_then(|due| Some(WorkQueue::new(due.queue.tier(), None, due.queue.kind()?)));
     shared.is_some_and(|queue| queues.contains(&queue))
 }
 
@@ -114,7 +117,7 @@ impl FaultyStore {
 
     /// Besides the usual faults, the whole call may arrive after the caller has given up, and single transactions may
     /// have an unknown result, as when one shard is unreachable.
-    async fn commit_with_faults(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
+    pub(super) async fn commit_with_faults(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
         let sim = &self.world.sim;
         if let Some(faults) = self.workflow_faults.clone().filter(|_| self.world.faults_enabled() && sim.chance(3)) {
             let (inner, delay) = (self.records()?, Duration::from_millis(sim.random_below(15_000)));
@@ -190,7 +193,7 @@ impl RecordStore for FaultyStore {
             }
             _ => {}
         }
-        self.commit_with_faults(transactions).await
+        self.write_records(transactions).await
     }
 
     async fn get_records(&self, keys: Vec<Key>) -> Vec<Result<Vec<u8>>> {

@@ -20,6 +20,7 @@ mod faulty_workflow_store;
 mod guarantees;
 mod history;
 mod invariants;
+mod misses;
 mod outages;
 mod pauses;
 mod provider;
@@ -103,7 +104,7 @@ fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
     let intents = plan.intents.clone();
     let run = SimRun::new(plan);
     let finished = run.run_to_completion();
-    invariants::violations(&run, &intents, finished)
+    [invariants::violations(&run, &intents, finished), misses::violations(&run)].concat()
 }
 
 /// Returns the polls before which a sweep crashes a node: all at full size, and every third by default.

@@ -15,8 +15,8 @@ use belfry_test_support::size::sized;
 use super::accept_path::Intent;
 use super::bugs::Bug;
 use super::executor::{SplitMix64, WORLD};
-use super::invariants;
 use super::scenario::{RunPlan, SimRun};
+use super::{invariants, misses};
 
 /// Seeds at the default size. They must find every injected bug.
 const DEFAULT_SEED_COUNT: u64 = 25;
@@ -132,7 +132,7 @@ fn run_and_check(plan: RunPlan, periods: &[PausePeriod]) -> (SimRun, Vec<String>
     let run = SimRun::with_rules(plan, rules_exempting_codes());
     schedule_pauses(&run, periods);
     let finished = run.run_to_completion();
-    let violations = invariants::violations(&run, &intents, finished);
+    let violations = [invariants::violations(&run, &intents, finished), misses::violations(&run)].concat();
     (run, violations)
 }
 

@@ -186,6 +186,7 @@ impl Provider for ScriptedProvider {
         if call.commit().is_err() {
             return Outcome::NotAccepted { retry_after: None, reason: Reason::new(ReasonCode::LeaseLost) };
         }
+        self.world.observations().ledger.possibly_sent.insert(outgoing.delivery);
         sim.yield_times(sim.random_below(2)).await;
         if self.world.faults_enabled() && sim.chance(2) {
             // Stall between the lease check and the last byte of the request.

@@ -9,7 +9,7 @@ use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::Policy;
-use belfry_core::ports::deliveries::{DeliveryStore, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
 use belfry_core::ports::schedules::Schedule;
 use belfry_core::store_format::FormatGate;
 use belfry_domain::admission::AdmissionRules;
@@ -17,7 +17,7 @@ use belfry_domain::caps::Cap;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::outcome::DuplicateProtection;
-use belfry_domain::{DeliveryEvent, NotificationId, PacePlan};
+use belfry_domain::{Class, DeliveryEvent, NotificationId, PacePlan};
 use belfry_engine::{Engine, EngineDeps, EngineSettings};
 use belfry_service::schedules::worker;
 use belfry_store_sqlite::SqliteStore;
@@ -64,6 +64,9 @@ pub struct SimRun {
     pub world: World,
     pub store: Arc<SqliteStore>,
     pub plan: RunPlan,
+    pub classes: BTreeMap<String, Class>,
+    /// Replaces the default simulated time after which a run counts as stuck.
+    pub time_limit: Option<Duration>,
     rules: BTreeMap<String, AdmissionRules>,
     /// Schedules that are in the store from the start.
     pub initial_schedules: Vec<Schedule>,
@@ -79,11 +82,14 @@ impl SimRun {
     pub fn new(plan: RunPlan) -> Self {
         let world = World::new(Sim::new(plan.seed));
         world.observations().faults_enabled = plan.inject_faults;
+        world.observations().bug = plan.bug;
         let store = SqliteStore::in_memory(world.node_runtime(WORLD));
         Self {
             world,
             store,
             plan,
+            classes: classes(),
+            time_limit: None,
             rules: BTreeMap::new(),
             initial_schedules: Vec::new(),
             has_broadcast: false,
@@ -130,8 +136,8 @@ impl SimRun {
             }),
         );
         // Movers poll all the time, so a run with history gets a shorter deadline.
-        let deadline =
-            self.world.sim.now() + Duration::from_secs(if self.history.is_some() { 1_200 } else { 24 * 3600 });
+        let default_limit = Duration::from_secs(if self.history.is_some() { 1_200 } else { 24 * 3600 });
+        let deadline = self.world.sim.now() + self.time_limit.unwrap_or(default_limit);
         let mut idle_check_count = 0_u32;
         self.world.sim.run(deadline, || {
             idle_check_count += 1;
@@ -154,6 +160,7 @@ impl SimRun {
         // While faults are on, stalled workers that have lost their lease may still send messages.
         if observed.acknowledged_ids.len() < self.plan.intents.len()
             || (observed.faults_enabled && self.plan.inject_faults)
+            || (self.plan.inject_faults && observed.ledger.awaits_retry(self.world.sim.now()))
         {
             return false;
         }
@@ -208,6 +215,8 @@ impl SimRun {
             world: self.world.clone(),
             store: self.store.clone(),
             plan: self.plan.clone(),
+            classes: self.classes.clone(),
+            time_limit: self.time_limit,
             rules: self.rules.clone(),
             initial_schedules: self.initial_schedules.clone(),
             has_broadcast: self.has_broadcast,
@@ -452,7 +461,9 @@ async fn cancel(context: &CallerContext, id: NotificationId) {
             belfry_domain::step(&delivery, class, DeliveryEvent::StopRequested(stop_request), step_context)
         {
             // If a concurrent write wins, the cancellation simply has no effect.
-            context.store.apply(vec![transition.next]).await.unwrap();
+            if context.store.apply(vec![transition.next]).await.unwrap() == [WriteResult::Done] {
+                context.world.observations().ledger.cancelled_at.insert(delivery.id, context.world.sim.now());
+            }
         }
     }
 }

@@ -14,8 +14,8 @@ use futures::FutureExt as _;
 use super::accept_path::Intent;
 use super::bugs::Bug;
 use super::executor::SplitMix64;
-use super::invariants;
 use super::scenario::{RunPlan, SimRun, owner};
+use super::{invariants, misses};
 
 /// Seeds at the default size. They must find every injected bug.
 const DEFAULT_SEED_COUNT: u64 = 20;
@@ -144,6 +144,7 @@ fn schedule_violations(run: &SimRun, schedules: &[Schedule], finished: bool) -> 
         })
         .collect();
     let mut violations = invariants::violations(run, &intents, finished);
+    violations.extend(misses::violations(run));
     for (initial_schedule, stored_schedule) in schedules.iter().flat_map(|initial_schedule| {
         run.stored_schedules().into_iter().map(move |stored_schedule| (initial_schedule, stored_schedule))
     }) {

@@ -13,8 +13,11 @@ use belfry_core::worker::Supervisor;
 use belfry_domain::pause::Pause;
 use belfry_domain::{DeliveryId, NotificationId, Outcome, UnixMs};
 
+use super::bugs::Bug;
 use super::executor::{NodeId, Sim};
 use super::history::{OutageKind, SimRedis};
+use super::misses::faulty_reports;
+use super::misses::ledger::Ledger;
 
 /// A message that reached a recipient.
 #[derive(Clone, Debug)]
@@ -108,6 +111,9 @@ pub struct Observations {
     pub redis: Weak<SimRedis>,
     /// The deliveries that a provider has refused because their text contains `REFUSED_ONCE_MARKER`.
     pub refused_deliveries: BTreeSet<DeliveryId>,
+    pub ledger: Ledger,
+    /// The injected bug, for those that change telemetry.
+    pub bug: Option<Bug>,
 }
 
 #[derive(Clone, Copy)]
@@ -217,7 +223,8 @@ impl TelemetrySink for NodeRuntime {
         assert!(!matches!(event, TelemetryEvent::TaskPanicked { task } if *task != "attempt"), "{event:?}");
         // Queue depths are measured at every sweep and are irrelevant to the guarantees.
         if !matches!(event, TelemetryEvent::DepthsMeasured { .. }) {
-            self.world.observations().events.push(event.clone());
+            let observed = &mut *self.world.observations();
+            observed.events.extend(faulty_reports::with_bug(event, observed.bug));
         }
     }
 }

@@ -9,7 +9,7 @@ use belfry_domain::ChannelKind;
 use belfry_domain::outcome::DuplicateProtection;
 use tokio::sync::mpsc;
 
-use super::{SimRun, classes};
+use super::SimRun;
 use crate::sim::executor::NodeId;
 use crate::sim::provider::ScriptedProvider;
 
@@ -33,7 +33,7 @@ impl SimRun {
         };
         let mut policy = Policy {
             rules: self.rules.clone(),
-            classes: classes(),
+            classes: self.classes.clone(),
             caps: self.plan.caps.clone(),
             providers: [
                 (OUTBOX_PROVIDER.into(), provider(DuplicateProtection::None, None, None)),

@@ -13,7 +13,7 @@ use belfry_core::ports::recipients::{Profile, RecipientStore as _};
 use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore};
 use belfry_domain::UnixMs;
-use belfry_domain::workflow::TriggerId;
+use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_request::address::parse_stored_mailbox;
 use belfry_request::caller::Caller;
 use belfry_request::json::parse;
@@ -41,6 +41,7 @@ use crate::sim::accept_path::AcceptPath;
 use crate::sim::bugs::Bug;
 use crate::sim::executor::{NodeId, WORLD};
 use crate::sim::faulty_store::FaultyStore;
+use crate::sim::misses::ledger::RecordVersion;
 use crate::sim::scenario::{SimRun, owner};
 use crate::sim::world::World;
 
@@ -186,8 +187,7 @@ impl WorkflowCluster {
     }
 
     fn store_recipients_and_topics(&self) {
-        let people: BTreeSet<String> = self.plan.triggers.iter().flat_map(PlannedTrigger::audience).collect();
-        for person in people.iter().filter(|person| *person != RECIPIENT_WITHOUT_ADDRESS) {
+        for person in self.plan.people().iter().filter(|person| *person != RECIPIENT_WITHOUT_ADDRESS) {
             expect_ready(self.store.put_profile(&owner(), person, &profile(person)));
         }
         let topics: BTreeSet<&str> = self.plan.triggers.iter().flat_map(|trigger| trigger.topics.clone()).collect();
@@ -322,6 +322,16 @@ impl WorkflowCluster {
         page.map(|page| page.items).unwrap_or_default()
     }
 
+    pub fn stored_version(&self, run: RunId) -> RecordVersion {
+        RecordVersion::new(run.0, &expect_ready(async { self.store.get_records(vec![run.0]).await.remove(0) }))
+    }
+
+    /// An ended run stays in its queue until it is known whether its person was missed.
+    fn is_run_finished(&self, run: &RunView) -> bool {
+        let version = self.stored_version(run.id);
+        run.ended_at.is_some() && !self.world.observations().ledger.queued_runs.contains(&version)
+    }
+
     /// Whether all callers, workflow runs and deliveries have ended, or the deadline has passed.
     pub fn is_finished(&self, run: &SimRun) -> bool {
         let now = self.world.sim.now();
@@ -342,7 +352,7 @@ impl WorkflowCluster {
         let is_trigger_finished = |id| {
             let status = expect_ready(self.reader.triggers.trigger_status(&owner(), id));
             status.is_none_or(|status| status.state_name != "fanning_out")
-                && self.runs_of(id).iter().all(|run| run.ended_at.is_some())
+                && self.runs_of(id).iter().all(|run| self.is_run_finished(run))
         };
         let has_ended =
             |id| run.read_record(id).is_none_or(|record| record.deliveries.iter().all(|delivery| delivery.has_ended()));

@@ -9,6 +9,7 @@ pub mod crash_table;
 mod early_start;
 pub mod faults;
 mod lost_writes;
+pub mod misses;
 mod oracle;
 mod plan;
 mod rebatching;
@@ -93,11 +94,14 @@ fn random_faults_violate_no_workflow_guarantee() {
     let seeds = super::seeds(sized(DEFAULT_SEED_COUNT, 60));
     let (mut end_states, mut has_full_batch) = (BTreeSet::new(), false);
     for seed in seeds.clone() {
-        simulate(WorkflowPlan::random(seed, None), |oracle| {
-            assert_no_violations(oracle, &format!("replay with BELFRY_SIM_SEED={seed}"));
-            end_states.extend(oracle.runs.values().map(|run| run.state_name));
-            has_full_batch |= oracle.runs.values().any(|run| run.items.len() == MAX_BATCH_ITEMS);
-        });
+        let (run, cluster) = WorkflowCluster::prepare(WorkflowPlan::random(seed, None));
+        run.run_to_completion();
+        let oracle = Oracle::check(&run, &cluster);
+        let context = format!("replay with BELFRY_SIM_SEED={seed}");
+        assert_no_violations(&oracle, &context);
+        assert_eq!(misses::violations(&run, &cluster), [], "{context}");
+        end_states.extend(oracle.runs.values().map(|run| run.state_name));
+        has_full_batch |= oracle.runs.values().any(|run| run.items.len() == MAX_BATCH_ITEMS);
     }
     if seeds.end - seeds.start >= DEFAULT_SEED_COUNT {
         assert_eq!(end_states, ["cancelled", "completed", "dropped", "merged", "stopped", "throttled"].into());
@@ -187,9 +191,10 @@ fn a_stalled_worker_sends_nothing_for_a_run_that_another_node_stopped() {
 #[test]
 fn a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_yet() {
     let trigger = PlannedTrigger::large("comment", TRIGGER_TIME);
-    let (audience_size, mut run_counts) = (trigger.audience().len(), BTreeSet::new());
+    let mut run_counts = BTreeSet::new();
     let cancel = PlannedCancel { kind: WorkflowKind::Comment, document: 0, recipient: None, at: None };
     let plan = WorkflowPlan { cancels: vec![cancel], ..WorkflowPlan::new(5, 2, vec![trigger]) };
+    let audience_size = plan.people().len();
     interrupt_at_each_store_call(&plan, Interruption::Stall, |oracle| {
         run_counts.insert(oracle.runs.values().filter(|run| run.items.is_empty()).count());
     });

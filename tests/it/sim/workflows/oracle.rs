@@ -163,7 +163,7 @@ impl<'a> Oracle<'a> {
         let is_recipient_run = |run: &&RunView| run.trigger == status.receipt.id && run.items.is_empty();
         let runs: Vec<RunView> = self.runs.values().filter(is_recipient_run).cloned().collect();
 
-        let (mut missing_recipients, mut counts_by_state) = (trigger.audience(), BTreeMap::new());
+        let (mut missing_recipients, mut counts_by_state) = (trigger.audience(cluster.plan.class), BTreeMap::new());
         for run in &runs {
             self.require(missing_recipients.remove(&run.recipient), Rule::OneRunPerRecipient, || {
                 format!("{key}: {}", run.recipient)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use belfry_domain::workflow::Workflow;
+use belfry_domain::workflow::{TriggerId, Workflow};
 use belfry_workflows::definitions::parse_workflow;
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use super::faults::Interruption;
 use super::two_stores::TwoStorePlan;
 use crate::sim::bugs::Bug;
 use crate::sim::executor::SplitMix64;
-use crate::sim::scenario::RunPlan;
+use crate::sim::scenario::{RunPlan, classes};
 
 pub const MAX_BATCH_ITEMS: usize = 3;
 pub const THROTTLE_LIMIT: usize = 2;
@@ -79,6 +79,8 @@ pub struct PlannedCancel {
 pub struct WorkflowPlan {
     pub run: RunPlan,
     pub class: &'static str,
+    /// The channel of each workflow's first message. The later ones are emails.
+    pub first_channel: &'static str,
     pub batch_window: Duration,
     pub triggers: Vec<PlannedTrigger>,
     pub cancels: Vec<PlannedCancel>,
@@ -129,15 +131,23 @@ impl PlannedTrigger {
         Self { topics: vec![LARGE_TOPIC, "team"], ..Self::new(key, at) }
     }
 
+    pub fn id(&self) -> TriggerId {
+        TriggerId::from_idempotency_key("acme", "live", "main", &self.key)
+    }
+
     fn excluded_recipients(&self) -> Vec<String> {
         let member_count = if self.topics.contains(&LARGE_TOPIC) { LARGE_TOPIC_SIZE } else { 0 };
         (0..member_count).filter(|index| !LARGE_TOPIC_RECIPIENTS.contains(index)).map(large_topic_member).collect()
     }
 
-    /// Returns the people who must get a run.
-    pub fn audience(&self) -> BTreeSet<String> {
-        let members =
-            self.topics.iter().flat_map(|topic| subscribers(topic)).filter(|member| member != MUTED_SUBSCRIBER);
+    /// Returns the people who must get a run of a workflow in `class`. A required class ignores mutes.
+    pub fn audience(&self, class: &str) -> BTreeSet<String> {
+        let is_required = classes()[class].required;
+        let members = self
+            .topics
+            .iter()
+            .flat_map(|topic| subscribers(topic))
+            .filter(|member| is_required || member != MUTED_SUBSCRIBER);
         let people = members.chain(self.recipients.iter().map(ToString::to_string));
         let excluded_recipients: BTreeSet<String> =
             self.excluded_recipients().into_iter().chain([ACTOR.to_owned()]).collect();
@@ -191,6 +201,7 @@ impl WorkflowPlan {
         Self {
             run,
             class: "marketing",
+            first_channel: "email",
             batch_window: Duration::from_secs(1),
             triggers,
             cancels: Vec::new(),
@@ -200,6 +211,11 @@ impl WorkflowPlan {
             two_stores: None,
             can_lease_at_creation: false,
         }
+    }
+
+    /// Returns everyone who must get a run.
+    pub fn people(&self) -> BTreeSet<String> {
+        self.triggers.iter().flat_map(|trigger| trigger.audience(self.class)).collect()
     }
 
     /// Generates the plan for a seed.
@@ -242,7 +258,10 @@ impl WorkflowPlan {
     /// Returns version 1 or 2 of a workflow. Its templates are named `STEP_vVERSION`, and the second version has an
     /// extra step, which shifts the indexes of the others.
     pub fn workflow(&self, kind: WorkflowKind, version: u8) -> Workflow {
-        let send = |name: &str| json!({"name": name, "send": {"channels": ["email"], "template": format!("{name}_v{version}")}});
+        let send = |name: &str| {
+            let channel = if name == "first" { self.first_channel } else { "email" };
+            json!({"name": name, "send": {"channels": [channel], "template": format!("{name}_v{version}")}})
+        };
         let wait = json!({"name": "wait", "delay": "1s"});
         let mut steps = match kind {
             WorkflowKind::Comment => {

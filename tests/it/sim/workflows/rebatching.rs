@@ -61,7 +61,8 @@ fn simulate(plan: WorkflowPlan, changes: Vec<FrequencyChange>) -> (Vec<RunView>,
     let id_of = |trigger: &PlannedTrigger| cluster.caller_log().triggers[&trigger.key][0].0.id;
     let oracle = Oracle::read(&run, &cluster, cluster.plan.triggers.iter().map(id_of));
     for trigger in &cluster.plan.triggers {
-        for person in trigger.audience().iter().filter(|person| *person != RECIPIENT_WITHOUT_ADDRESS) {
+        for person in trigger.audience(cluster.plan.class).iter().filter(|person| *person != RECIPIENT_WITHOUT_ADDRESS)
+        {
             check_item(&oracle, &cluster.plan, trigger, person, RunId::new(id_of(trigger), person));
         }
     }
@@ -94,7 +95,8 @@ fn random_faults_and_changes_lose_and_double_no_item() {
     let mut runs = Vec::new();
     let seeds = crate::sim::seeds(sized(10, 60));
     for seed in seeds.clone() {
-        let mut plan = WorkflowPlan { redefine_at: None, ..WorkflowPlan::random(seed, None) };
+        // Frequencies and mutes apply only to optional classes.
+        let mut plan = WorkflowPlan { class: "marketing", redefine_at: None, ..WorkflowPlan::random(seed, None) };
         plan.triggers.iter_mut().for_each(|trigger| trigger.kind = WorkflowKind::Comment);
         plan.cancels.iter_mut().for_each(|cancel| cancel.kind = WorkflowKind::Comment);
         let mut rng = SplitMix64(seed);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_domain::workflow::{RunEnd, RunId, TriggerId};
+use belfry_domain::workflow::{RunEnd, RunId};
 use belfry_request::caller::Caller;
 use belfry_request::json::parse;
 use belfry_test_support::size::sized;
@@ -38,10 +38,6 @@ fn define(run: &SimRun, cluster: &WorkflowCluster) {
     ]);
     let definition = json!({"class": cluster.plan.class, "exit_on": ["upgraded"], "steps": steps});
     expect_ready(cluster.reader.definitions.save(&owner(), parse_workflow("comment", &definition).unwrap(), "key_1"));
-}
-
-fn trigger_id(trigger: &PlannedTrigger) -> TriggerId {
-    TriggerId::from_idempotency_key("acme", "live", "main", &trigger.key)
 }
 
 /// Returns Ann's triggers, which are first sent at these milliseconds and repeated after all others, and then Bob's.
@@ -83,14 +79,14 @@ fn simulate(plan: WorkflowPlan, description: &str) -> usize {
     define(&run, &cluster);
     cluster.start_caller(Some(Duration::ZERO), send_events(run.clone_handle(), cluster.clone()));
     run.run_to_completion();
-    let mut oracle = Oracle::read(&run, &cluster, cluster.plan.triggers.iter().map(trigger_id));
+    let mut oracle = Oracle::read(&run, &cluster, cluster.plan.triggers.iter().map(PlannedTrigger::id));
     let sent = Vec::from_iter(oracle.messages.iter().map(|message| (message.step.clone(), message.titles[0].clone())));
     let is_one_reminder = matches!(&sent[..], [(step, title)] if step == "remind" && title != "trial");
     oracle.require(is_one_reminder, Rule::CancellationIsEnforced, || format!("{sent:?}"));
     let timing = |key: &str| cluster.caller_log().triggers[key][0].1;
     for trigger in &cluster.plan.triggers {
         // A trigger that is replaced before its fan-out has no run.
-        let end = oracle.runs.get(&RunId::new(trigger_id(trigger), trigger.recipients[0])).map(|run| run.state.end());
+        let end = oracle.runs.get(&RunId::new(trigger.id(), trigger.recipients[0])).map(|run| run.state.end());
         let is_accurate = match sent.first() {
             _ if !trigger.replaces => end == Some(Some(RunEnd::Exited(0))),
             Some((_, key)) if *key == trigger.key => end == Some(Some(RunEnd::Completed)),

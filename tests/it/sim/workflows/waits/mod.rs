@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use belfry_domain::workflow::{RunEnd, RunId, StepOutcome, TriggerId};
+use belfry_domain::workflow::{RunEnd, RunId, StepOutcome};
 use belfry_test_support::fetch::register_host;
 use belfry_test_support::size::sized;
 use belfry_workflows::definitions::parse_workflow;
@@ -58,12 +58,8 @@ fn define(run: &SimRun, cluster: &WorkflowCluster) {
     register_host(&run.node_accept_path(WORLD).vault, &owner(), "app.example").now_or_never().unwrap();
 }
 
-fn trigger_id(trigger: &PlannedTrigger) -> TriggerId {
-    TriggerId::from_idempotency_key("acme", "live", "main", &trigger.key)
-}
-
 fn run_id(trigger: &PlannedTrigger) -> RunId {
-    RunId::new(trigger_id(trigger), trigger.recipients[0])
+    RunId::new(trigger.id(), trigger.recipients[0])
 }
 
 fn random_plan(seed: u64, bug: Option<Bug>) -> WorkflowPlan {
@@ -106,11 +102,11 @@ fn simulate<T>(plan: WorkflowPlan, inspect: impl FnOnce(&Oracle<'_>, &WorkflowCl
     let interrupted_step = Arc::new(OnceLock::new());
     let observe = |cluster: Arc<WorkflowCluster>, step: Arc<OnceLock<Option<u8>>>| async move {
         cluster.faults.wait_for_interruption().await;
-        step.get_or_init(|| cluster.runs_of(trigger_id(&cluster.plan.triggers[0])).first()?.state.current_step());
+        step.get_or_init(|| cluster.runs_of(cluster.plan.triggers[0].id()).first()?.state.current_step());
     };
     run.world.sim.spawn(WORLD, Box::pin(observe(cluster.clone(), interrupted_step.clone())));
     run.run_to_completion();
-    let mut oracle = Oracle::read(&run, &cluster, cluster.plan.triggers.iter().map(trigger_id));
+    let mut oracle = Oracle::read(&run, &cluster, cluster.plan.triggers.iter().map(PlannedTrigger::id));
     for (trigger, times) in cluster.plan.triggers.iter().zip(event_times) {
         let state = oracle.runs[&run_id(trigger)].state.clone();
         match times.get().filter(|_| state.end() == Some(RunEnd::Completed)) {

@@ -1,0 +1,113 @@
+//! Compares the reports of missed notifications with what happened in the simulated world. It does not use the
+//! product's classification of endings.
+
+use std::collections::BTreeSet;
+
+use belfry_core::observe::TelemetryEvent;
+use belfry_core::observe::misses::Miss;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{NotificationId, State};
+
+use crate::sim::scenario::{SimRun, classes};
+use crate::sim::world::World;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rule {
+    /// A required message that is not reached, not wanted or unknown is reported.
+    MissIsReported,
+    /// Nothing else is reported.
+    ReportIsTrue,
+    ReportedOnce,
+}
+
+pub type Violation = (Rule, String);
+
+/// What became of a notification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fate {
+    NotRequired,
+    Reached,
+    NotWanted,
+    /// It was cancelled or blocked while a node was ending it, so either may have come first.
+    WithdrawnWhileEnding,
+    /// It did not arrive, but no node can know that, and its record says so.
+    Unknown,
+    /// It was missed, and its node was killed before it could be sure to report that.
+    MissedDuringCrash,
+    Missed,
+}
+
+pub fn reports(world: &World) -> Vec<Miss> {
+    let as_miss = |event: &TelemetryEvent| match event {
+        TelemetryEvent::RequiredMissed(miss) => Some(Miss::clone(miss)),
+        _ => None,
+    };
+    world.observations().events.iter().filter_map(as_miss).collect()
+}
+
+/// Returns the number of misses that were reported under a notification's or a trigger's id.
+pub fn report_count(reports: &[Miss], id: &str) -> u64 {
+    reports.iter().filter(|miss| miss.id.as_deref() == Some(id)).map(|miss| miss.count).sum()
+}
+
+pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
+    let [delivery] = &record.deliveries[..] else { panic!("the oracle expects one delivery: {record:?}") };
+    let observed = world.observations();
+    let ledger = &observed.ledger;
+    if !classes()[&delivery.class].required {
+        return Fate::NotRequired;
+    }
+    if observed.received_messages.iter().any(|message| message.delivery == delivery.id) {
+        return Fate::Reached;
+    }
+    let final_write = ledger.final_writes.get(&delivery.id);
+    let blocked_at = record.notification.recipient.as_ref().and_then(|recipient| ledger.blocked_at.get(recipient));
+    if let Some(&withdrawn_at) = blocked_at.into_iter().chain(ledger.cancelled_at.get(&delivery.id)).min() {
+        match final_write {
+            Some(last) if withdrawn_at > last.write.at => {}
+            Some(last) if Some(withdrawn_at) >= last.read_at => return Fate::WithdrawnWhileEnding,
+            _ => return Fate::NotWanted,
+        }
+    }
+    let is_recorded_as_unknown = delivery.has_ended() && (delivery.maybe_sent || delivery.state == State::Unknown);
+    if is_recorded_as_unknown && ledger.possibly_sent.contains(&delivery.id) {
+        Fate::Unknown
+    } else if final_write.is_some_and(|last| last.write.was_interrupted(&world.sim)) {
+        Fate::MissedDuringCrash
+    } else {
+        Fate::Missed
+    }
+}
+
+/// Checks the reports of these notifications, and that no other notification was reported.
+pub fn check_notifications(
+    run: &SimRun,
+    ids: &BTreeSet<NotificationId>,
+    fate_of: impl Fn(&NotificationRecord) -> Fate,
+) -> Vec<Violation> {
+    let reports = reports(&run.world);
+    let mut violations = Vec::new();
+    for record in ids.iter().filter_map(|id| run.read_record(*id)) {
+        let fate = fate_of(&record);
+        let count = report_count(&reports, &record.notification.id.to_string());
+        let rule = match (fate, count) {
+            (Fate::Missed, 0) => Rule::MissIsReported,
+            (Fate::NotRequired | Fate::Reached | Fate::NotWanted | Fate::Unknown, 1..) => Rule::ReportIsTrue,
+            (_, 2..) => Rule::ReportedOnce,
+            _ => continue,
+        };
+        let delivery = &record.deliveries[0];
+        let last = run.world.observations().ledger.final_writes.get(&delivery.id).copied();
+        violations.push((rule, format!("{fate:?}, {:?}, {count} reports: {}, {last:?}", delivery.state, delivery.id)));
+    }
+    let reported_ids = reports.iter().filter_map(|miss| miss.id.as_ref()?.parse::<NotificationId>().ok());
+    let unexpected_ids = reported_ids.filter(|id| !ids.contains(id));
+    violations.extend(unexpected_ids.map(|id| (Rule::ReportIsTrue, format!("{id} was never accepted"))));
+    violations
+}
+
+/// Checks the reports of the notifications that callers were given ids for.
+pub fn check_acknowledged(run: &SimRun) -> Vec<Violation> {
+    let ids = run.world.observations().acknowledged_ids.values().copied().collect();
+    check_notifications(run, &ids, |record| fate(&run.world, record))
+}
