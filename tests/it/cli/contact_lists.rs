@@ -355,6 +355,18 @@ fn an_invalid_row_leaves_its_id_to_the_next_row_in_the_preview_too() {
 }
 
 #[test]
+fn a_row_that_differs_only_in_an_unused_column_is_a_copy_and_no_miss() {
+    let importer = Importer::start();
+    let file = "id,email,order,note\ncat,cat@example.com,1,first\ncat,cat@example.com,1,second\n";
+    std::fs::write(importer.dir.path().join("list.csv"), file).unwrap();
+    let command = "broadcast send list.csv --name orders --template order_shipped --class receipt --yes";
+    let output = run(importer.dir.path(), &Vec::from_iter(command.split(' ')), &[]);
+    let text = output.stdout + &output.stderr;
+    assert!(text.contains("is a copy of an earlier row") && !text.contains("conflicting"), "{text}");
+    assert!(!text.contains("rejected"), "{text}");
+}
+
+#[test]
 fn a_used_name_accepts_the_same_rows_and_refuses_others() {
     let importer = Importer::start();
     let send = |file: &str| {

@@ -23,7 +23,7 @@ const FILTER_PROBES: u64 = 4;
 const MAX_TRACKED: usize = 200_000;
 /// The number of warnings of each kind that name the earlier row's line.
 const MAX_DETAILED_WARNINGS: usize = 10;
-/// A copy within this many lines of its row is left for the fan-out to count. A slow broadcast could reach a later one
+/// An exact copy within this many lines of its row is left for the fan-out to count. A slow broadcast could reach a later one
 /// after the deduplication window, and send it.
 const MAX_COPY_DISTANCE: u64 = 128;
 const COPY_WARNING: &str = "is a copy of an earlier row, so it was skipped";
@@ -69,7 +69,9 @@ pub(crate) enum RowVerdict {
 /// The rows that have one id.
 struct IdUse {
     first_line: u64,
-    message_count: usize,
+    /// A hash of all the first row's values, including those that its message does not show.
+    first_values: u32,
+    message_count: u32,
 }
 
 pub(crate) struct RepeatFinder {
@@ -159,8 +161,10 @@ impl RepeatFinder {
         let message = self.hash((destination, self.inputs.of(row)));
         let is_new = self.compared_rows.insert(self.hash((id, message)));
         let id_use = self.ids.get(&id);
+        let values = self.hash((&row.to, &row.template_data)) as u32;
         if let Some(id_use) = id_use.filter(|_| !is_new) {
-            let copies_first = self.messages.get(&message) == Some(&id_use.first_line);
+            // The fan-out compares all values, and would report any other copy as a row that was not sent.
+            let copies_first = values == id_use.first_values;
             if copies_first && !self.may_rename_rows() && row.line - id_use.first_line <= MAX_COPY_DISTANCE {
                 return RowVerdict::Keep;
             }
@@ -181,7 +185,8 @@ impl RepeatFinder {
             return RowVerdict::Remove;
         }
         self.messages.entry(message).or_insert(row.line);
-        let id_use = self.ids.entry(id).or_insert(IdUse { first_line: row.line, message_count: 0 });
+        let id_use =
+            self.ids.entry(id).or_insert(IdUse { first_line: row.line, first_values: values, message_count: 0 });
         id_use.message_count += 1;
         RowVerdict::Keep
     }
@@ -193,7 +198,7 @@ impl RepeatFinder {
 
     /// Returns the number of messages to send for the row's id. Call it after the second pass.
     pub fn message_count(&self, row: &AudienceRow) -> usize {
-        self.ids.get(&self.hash(&row.id)).map_or(1, |id_use| id_use.message_count)
+        self.ids.get(&self.hash(&row.id)).map_or(1, |id_use| id_use.message_count as usize)
     }
 
     /// Warns of the row, and returns what the user has chosen for its kind.
