@@ -135,6 +135,20 @@ impl Subject<'_> {
     }
 }
 
+impl Delivery {
+    /// Whether it was stopped for a reason that would also stop a required message, unlike an opt-out.
+    #[must_use]
+    pub fn is_withdrawn(&self) -> bool {
+        match self.state {
+            State::Cancelled | State::Superseded => self.merged_into().is_none(),
+            State::Suppressed => {
+                self.last_reason.as_ref().is_some_and(|reason| reason.code == ReasonCode::RecipientBlocked)
+            }
+            _ => false,
+        }
+    }
+}
+
 fn delivery_ending(delivery: &Delivery, outbox: OutboxUse) -> Option<Ending> {
     // A read receipt or a click proves that a call arrived, without changing the state.
     let unconfirmed = || if delivery.stages().contains(Stage::Delivered) { Ending::Reached } else { Ending::Unknown };

@@ -27,9 +27,14 @@ pub fn first_required_class<'w>(workflow: &'w Workflow, from_step: u8, is_requir
 /// Classifies the unsent steps of one person's `runs`: their first run, and those that continue its batches.
 ///
 /// A step without an address is not wanted if another step has tried to reach the person, because that step's ending
-/// then tells what happened. An optional step cannot stand in for a required one, since nobody reports its failure.
+/// then tells what happened. An optional step cannot stand in for a required one, since nobody reports its failure,
+/// unless its message [was withdrawn](crate::Delivery::is_withdrawn).
 #[must_use]
-pub fn unsent_steps<'w>(runs: &[(&'w Workflow, &RunState)], is_required: IsRequired<'_>) -> Vec<UnsentStep<'w>> {
+pub fn unsent_steps<'w>(
+    runs: &[(&'w Workflow, &RunState)],
+    is_required: IsRequired<'_>,
+    has_withdrawn_message: bool,
+) -> Vec<UnsentStep<'w>> {
     let tried_sends = || runs.iter().flat_map(|(workflow, state)| tried_sends(workflow, state));
     let mut steps = Vec::new();
     for (run_index, (workflow, state)) in runs.iter().enumerate() {
@@ -38,7 +43,7 @@ pub fn unsent_steps<'w>(runs: &[(&'w Workflow, &RunState)], is_required: IsRequi
             let Some(mut ending) = step_ending(outcome) else { continue };
             let is_step_required = is_required(&send.class);
             if outcome == StepOutcome::NoAddress {
-                if tried_sends().any(|other| !is_step_required || is_required(&other.class)) {
+                if has_withdrawn_message || tried_sends().any(|other| !is_step_required || is_required(&other.class)) {
                     ending = Ending::NotWanted;
                 } else if is_push(send) && workflow.sends().count() > 1 {
                     // Many people have no app, which is why such a workflow has another step.

@@ -68,7 +68,7 @@ impl ActiveRun {
         let state = self.state();
         let saved_state = self.record.saved.as_ref().map(|run| &run.state);
         let is_required = |class: &str| policy.is_required(class);
-        let steps = unsent_steps(&[(workflow, state)], &is_required);
+        let steps = unsent_steps(&[(workflow, state)], &is_required, false);
         let mut unsaved = UnsavedMisses::default();
         for step in steps.iter().filter(|step| step.outcome != StepOutcome::NoAddress) {
             if saved_state.and_then(|saved| saved.outcome(step.step)) != Some(step.outcome) {

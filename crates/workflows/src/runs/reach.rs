@@ -49,9 +49,9 @@ pub(super) struct PersonRuns {
 }
 
 impl PersonRuns {
-    pub fn unsent_steps(&self, policy: &Policy) -> Vec<UnsentStep<'_>> {
+    pub fn unsent_steps(&self, policy: &Policy, has_withdrawn_message: bool) -> Vec<UnsentStep<'_>> {
         let runs = Vec::from_iter(self.runs.iter().map(|run| (&*run.workflow, &run.state)));
-        unsent_steps(&runs, &|class| policy.is_required(class))
+        unsent_steps(&runs, &|class| policy.is_required(class), has_withdrawn_message)
     }
 }
 
@@ -60,6 +60,12 @@ struct Finding {
     /// `None` while it waits.
     ending: Option<Ending>,
     sentence: String,
+}
+
+struct MessageFindings {
+    /// One for each delivery and skipped channel.
+    findings: Vec<Finding>,
+    is_withdrawn: bool,
 }
 
 impl Finding {
@@ -177,17 +183,23 @@ impl Runs {
         person: &PersonRuns,
         format_time: FormatTime<'_>,
     ) -> Result<Vec<Finding>> {
-        let unsent = person.unsent_steps(&(self.progress.policy)());
         let mut findings = Vec::new();
-        for (run_index, run) in person.runs.iter().enumerate() {
+        let mut has_withdrawn_message = false;
+        for run in &person.runs {
             for (step, id) in run.notifications() {
                 if run.state.inherited_from(step).is_none() {
                     match self.message_findings(owner, id).await? {
-                        Some(of_message) => findings.extend(of_message),
+                        Some(of_message) => {
+                            has_withdrawn_message |= of_message.is_withdrawn;
+                            findings.extend(of_message.findings);
+                        }
                         None => findings.push(self.finding_after_expiry(owner, run.id, step).await?),
                     }
                 }
             }
+        }
+        let unsent = person.unsent_steps(&(self.progress.policy)(), has_withdrawn_message);
+        for (run_index, run) in person.runs.iter().enumerate() {
             let of_run = Vec::from_iter(unsent.iter().filter(|step| step.run_index == run_index));
             findings.extend(step_findings(run, &of_run, format_time));
         }
@@ -197,20 +209,22 @@ impl Runs {
         Ok(findings)
     }
 
-    /// Returns a finding for each of the message's deliveries and skipped channels. `None` if the record has expired.
-    async fn message_findings(&self, owner: &Owner, id: NotificationId) -> Result<Option<Vec<Finding>>> {
+    /// Returns `None` if the record has expired.
+    async fn message_findings(&self, owner: &Owner, id: NotificationId) -> Result<Option<MessageFindings>> {
         let Some(record) = self.deliveries.read(owner, id).await? else { return Ok(None) };
         let policy = (self.progress.policy)();
         let context = load_ending_context(&*self.deliveries, &policy, owner, std::slice::from_ref(&record)).await?;
         let mut findings = Vec::new();
+        let mut is_withdrawn = false;
         for (delivery, ending) in context.deliveries(&record) {
+            is_withdrawn |= delivery.is_withdrawn();
             findings.push(Finding { ending, sentence: format!("{}: {}", delivery.channel, delivery.explain_state()) });
         }
         for (channel, reason) in record.notification.workflow.iter().flat_map(|origin| &origin.skipped_channels) {
             let sentence = format!("Not sent by {channel}: {}.", reason.description());
             findings.push(Finding { ending: Subject::SkippedChannel(*reason).ending(), sentence });
         }
-        Ok(Some(findings))
+        Ok(Some(MessageFindings { findings, is_withdrawn }))
     }
 
     /// A tombstone can prove that a message was sent. It cannot prove the opposite, because it has only the state of

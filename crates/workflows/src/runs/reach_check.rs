@@ -36,7 +36,7 @@ impl Runs {
         let person = self.load_person_runs(&owner, RunView::new(first_run.as_ref().unwrap_or(&run))).await?;
         let policy = (self.progress.policy)();
         let mut change = Change::default();
-        if let Some(step) = missed_address(&person.unsent_steps(&policy))
+        if let Some(step) = missed_address(&person.unsent_steps(&policy, false))
             && person.runs[step.run_index].id == run.id()
         {
             match self.person_ending(&owner, &person).await? {

@@ -57,14 +57,18 @@ fn an_optional_message_decides_once_it_has_ended() {
     email["send"]["class"] = json!("transactional");
     site.define("receipt", &[send_step(&["sms"]), email]);
     let pause = site.post("/v1/pauses", &json!({"what": "class", "name": "transactional"}));
-    let trigger = site.trigger(to(&[json!("ann"), json!({"id": "cy", "email": "cy+sim-gone@example.com"})]));
-    site.wait_for("/v1/notifications?state=deferred", "/data/1/state", "deferred");
+    let person = |id: &str| json!({"id": id, "email": format!("{id}+sim-gone@example.com")});
+    let trigger = site.trigger(to(&[json!("ann"), person("blocked"), person("cancelled"), person("cy")]));
+    site.wait_for("/v1/notifications?state=deferred", "/data/3/state", "deferred");
+    site.server.put("/v1/recipients/blocked/block", &json!({"reason": "The account was closed."}));
+    let cancelled = site.post("/v1/notifications/search", &json!({"recipient": "cancelled"}))["data"][0]["id"].clone();
+    site.post(&format!("/v1/notifications/{}/cancel", cancelled.as_str().unwrap()), &json!({}));
     site.wait_for(&trigger, "/state", "done");
     finish_checks(&site);
     site.expect_reported("", "");
 
     site.server.call("DELETE", &format!("/v1/pauses/{}", pause["id"].as_str().unwrap()), None, None);
-    expect_people(&site, &trigger, false, &["cy missed no_address"]);
+    expect_people(&site, &trigger, false, &["blocked not_wanted", "cancelled not_wanted", "cy missed no_address"]);
     for _ in 0..2 {
         finish_checks(&site);
         site.expect_reported("1 no_address", "");
