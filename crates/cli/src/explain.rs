@@ -260,7 +260,7 @@ fn describe_deferral(reason: &str) -> &str {
         "escalation" => "waiting to check whether the earlier channels are sufficient",
         "retry" => "waiting to retry",
         "budget" => "the lane's retry budget is exhausted",
-        "pace" => "the provider requested a lower send rate",
+        "pace" => "the provider's rate limit was reached",
         "cap" => "a frequency cap has been reached",
         "quiet_hours" => "the recipient's quiet hours",
         "breaker" => "the circuit breaker for the provider or service is open",

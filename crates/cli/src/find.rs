@@ -23,7 +23,7 @@ pub struct FindArgs {
     /// With --recipient, also find what was sent to their stored email address or phone number alone
     #[arg(long, requires = "recipient")]
     include_addresses: bool,
-    /// Only what reached its recipient on no channel, because it failed, expired, bounced or was blocked
+    /// Only what reached its recipient on no channel, because it failed, expired or bounced, or its address is suppressed
     #[arg(long)]
     missed: bool,
     /// Maximum number of results, up to 100

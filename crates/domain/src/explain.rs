@@ -305,7 +305,7 @@ impl Delivery {
             DeferReason::Paused => Some("the end of a pause"),
             DeferReason::Breaker => Some("its provider, whose circuit was open"),
             DeferReason::Sender => Some("its provider, which was refusing its sender or the account"),
-            DeferReason::Pace => Some("its provider, which was throttling requests"),
+            DeferReason::Pace => Some("its provider's rate limit"),
             DeferReason::Unconfigured => Some("a provider to be configured"),
             DeferReason::Escalation => Some("earlier escalation channels"),
             DeferReason::Gathering => Some("its digest"),

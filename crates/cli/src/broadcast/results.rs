@@ -82,7 +82,7 @@ fn format_results(broadcast: &BroadcastView, results: &ResultsView) -> String {
     let rejected_count = broadcast.progress.refused + broadcast.progress.differing;
     let counts = join_with_commas([
         Some(format!("{} sent, {} waiting, {} missed", results.sent, results.waiting, results.missed)),
-        format_if_nonzero(rejected_count, "not created because the row was rejected"),
+        format_if_nonzero(rejected_count, "more missed because the row was rejected"),
         format_if_nonzero(results.unknown, "with an unknown outcome"),
         format_if_nonzero(results.not_wanted, "cancelled or opted out"),
         format_if_nonzero(uncounted, "no longer on record").filter(|_| !results.next.has_more),
