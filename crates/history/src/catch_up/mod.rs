@@ -27,6 +27,8 @@ use crate::Result;
 use crate::mirror::{Comparison, Mirror, REPLAY_LEASE};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How long after a loss a node that starts checks that its erasures were finished.
+const ERASURE_CHECK_PERIOD: Duration = Duration::from_secs(24 * 3_600);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How often an idle node looks at its gate, which takes no store call.
 const GATE_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -76,6 +78,8 @@ struct Episode {
     first_failure_at: Option<MonotonicTime>,
     reported_loss: Option<RedisLoss>,
     has_reported_failure: bool,
+    /// A recent loss that some node has replayed.
+    replayed_loss: Option<RedisLoss>,
 }
 
 impl CatchUp {
@@ -98,6 +102,7 @@ impl CatchUp {
     }
 
     async fn run(self: Arc<Self>, context: WorkerContext) {
+        let mut loss_to_check = None;
         loop {
             let mut episode = Episode::default();
             while self.mirror.gate.sending() != Sending::Confirmed {
@@ -109,6 +114,12 @@ impl CatchUp {
                         context.sleep(RETRY_DELAY).await;
                     }
                 }
+            }
+            loss_to_check = episode.replayed_loss.or(loss_to_check);
+            if let Some(loss) = loss_to_check
+                && self.replayer.resume_erasures(loss).await.is_ok()
+            {
+                loss_to_check = None;
             }
             self.replayer.retry_erasures().await;
             context.sleep(GATE_POLL_INTERVAL).await;
@@ -135,6 +146,8 @@ impl CatchUp {
             self.refresh_after_replay(&comparison).await?;
             self.mirror.mark_compared(&comparison).await?;
             self.set_sending(epoch, Sending::Confirmed);
+            let is_recent = gate.last_loss().is_some_and(|last| now.since(last.detected_at) < ERASURE_CHECK_PERIOD);
+            episode.replayed_loss = comparison.latest_loss().filter(|_| is_recent);
             return Ok(());
         };
         if episode.reported_loss.replace(loss) != Some(loss) {

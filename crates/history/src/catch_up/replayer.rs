@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
+use belfry_core::history_status::RedisLoss;
 use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::changes::{Change, CompletedErasure, DocumentCopy};
 use belfry_core::ports::documents::{DocumentKey, DocumentPart};
@@ -19,6 +20,9 @@ use crate::{ChangeLog, LostChange, MirroredPeriod, Result};
 
 /// The log does not record when a document expires.
 const MAX_DOCUMENT_TTL: Duration = Duration::from_secs(400 * 24 * 3_600);
+
+/// The log can have entries from shortly after the last write that the mirror saw.
+const LOSS_END_MARGIN: Duration = Duration::from_secs(60);
 
 pub struct Replayer {
     pub change_log: Arc<ChangeLog>,
@@ -105,6 +109,14 @@ impl Replayer {
 
     fn lock_unfinished(&self) -> MutexGuard<'_, Vec<CompletedErasure>> {
         self.unfinished.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Treats the erasures of a replayed loss as unfinished, because the node that replayed them may have stopped before
+    /// their deliveries in flight had ended. Finishing an erasure twice does no harm.
+    pub(super) async fn resume_erasures(&self, loss: RedisLoss) -> Result<()> {
+        let erasures = self.change_log.erasures_in(loss.since..=loss.until.plus(LOSS_END_MARGIN)).await?;
+        self.lock_unfinished().extend(erasures);
+        Ok(())
     }
 
     /// Tries each unfinished erasure once more. Returns whether none is left.

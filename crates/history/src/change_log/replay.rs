@@ -4,9 +4,11 @@
 //! entry skips others if the store was written between the loss and the replay.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
-use belfry_core::ports::changes::{Change, ChangeEntry, ChangePosition};
+use belfry_core::ports::changes::{Change, ChangeEntry, ChangePosition, CompletedErasure};
 use belfry_core::stored;
+use belfry_domain::UnixMs;
 
 use super::ChangeLog;
 use super::conflicts::Conflicts;
@@ -101,6 +103,23 @@ impl ChangeLog {
     /// Whether a replay has anything to apply. Reads the whole log.
     pub async fn has_lost_changes(&self) -> Result<bool> {
         Ok(self.find_gaps().await?.values().any(|partition| !partition.gaps.is_empty()))
+    }
+
+    /// Returns the erasures that were logged in the period.
+    pub async fn erasures_in(&self, period: RangeInclusive<UnixMs>) -> Result<Vec<CompletedErasure>> {
+        let mut cursor = ChangePosition { version: period.start().0 * 1_000, partition: 0 };
+        let is_in_period = |position: ChangePosition| position.version / 1_000 <= period.end().0;
+        let mut erasures = Vec::new();
+        while is_in_period(cursor)
+            && let Some(entries) = self.read_page(&mut cursor).await?
+        {
+            for entry in entries.iter().filter(|entry| is_in_period(entry.position)) {
+                if let Change::Erased(erasure) = decode(entry)? {
+                    erasures.push(erasure);
+                }
+            }
+        }
+        Ok(erasures)
     }
 
     async fn find_gaps(&self) -> Result<BTreeMap<u16, Partition>> {

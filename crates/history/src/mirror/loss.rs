@@ -68,6 +68,11 @@ impl Comparison {
         restarts.map(|at| at.minus(MAX_UPTIME_ERROR)).fold(first_use_at, UnixMs::min).max(last_write_at)
     }
 
+    /// Returns the period that covers each partition's latest loss, whether or not it has been replayed.
+    pub fn latest_loss(&self) -> Option<RedisLoss> {
+        whole_period(self.available.iter().filter_map(|(_, progress)| progress.last_loss))
+    }
+
     /// Whether any partition has ever lost writes.
     pub fn has_had_loss(&self) -> bool {
         self.available.iter().any(|(_, progress)| progress.last_loss.is_some())

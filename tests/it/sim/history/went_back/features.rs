@@ -61,7 +61,7 @@ impl CatchUpTarget for Features {
     }
 
     async fn replay_record_erasure(&self, erasure: &CompletedErasure) -> Result<bool> {
-        if self.redis.bug == Some(Bug::ErasureNotFinished) {
+        if matches!(self.redis.bug, Some(Bug::ErasureNotFinished | Bug::ErasureNotReplayed)) {
             return Ok(true);
         }
         self.privacy.replay_record_erasure(erasure).await

@@ -118,6 +118,14 @@ fn random_faults_violate_no_guarantee() {
     }
 }
 
+/// In these seeds, the only node crashes while a replayed erasure waits for a delivery in flight.
+#[test]
+fn a_restart_does_not_forget_an_unfinished_erasure() {
+    for seed in [17, 37] {
+        assert_eq!(simulate(Plan::new(seed, None)).0, BTreeSet::new(), "seed {seed}");
+    }
+}
+
 #[test]
 fn every_injected_bug_is_found() {
     for (bug, rule) in BUGS {
