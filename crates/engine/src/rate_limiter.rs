@@ -104,6 +104,8 @@ impl RateAllowance {
             (_, 0) => Some(bucket.available_at(batch_size + reserved_count)),
             _ => None,
         };
+        // The time has passed if claims have reserved the whole bucket. It then refills only after their calls start.
+        let recheck_at = recheck_at.map(|at| if at > now { at } else { now + CLAIM_BATCH_WINDOW });
         let to_u16 = |count: u32| u16::try_from(count).unwrap_or(u16::MAX);
         Self { high_priority: to_u16(available_count), lower_priority: to_u16(lower_priority_count), recheck_at }
     }
@@ -302,5 +304,21 @@ pub(super) async fn release_shares(engine: &SharedState) {
     if !requests.is_empty() {
         let sequence = engine.rate_limiter.request_sequence.fetch_add(1, Ordering::SeqCst) + 1;
         engine.deps.paces.acquire_shares(&engine.settings.worker_name, sequence, requests).await.ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fully_reserved_bucket_is_checked_again_later_instead_of_at_once() {
+        let pace = Pace::new(10, Duration::from_secs(1), Some(2)).unwrap();
+        let mut bucket = TokenBucket::new(&pace, 2, Duration::ZERO);
+        let now = Duration::from_secs(5);
+        for _ in 0..2 {
+            bucket.reserve();
+            assert_eq!(RateAllowance::from_bucket(&bucket, now).recheck_at, Some(now + CLAIM_BATCH_WINDOW));
+        }
     }
 }
