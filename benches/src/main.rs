@@ -103,6 +103,7 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "templates" => templates::measure(plan, report).await,
         "code" => code_latency::measure(plan, report).await,
         "broadcast" => broadcast::measure(plan, report).await,
+        "campaign" => broadcast::cost::measure(plan, report).await,
         "workflows" => workflows::measure(plan, report).await,
         "records-growth" => workflows::records::measure_growth(plan, report).await,
         "records-memory" => workflows::record_sizes::measure(plan, report).await,

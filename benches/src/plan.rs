@@ -10,7 +10,7 @@ use crate::stores::StoreKind;
 use crate::workload::Workload;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 31] = [
+const BENCHMARKS: [&str; 32] = [
     "bullmq",
     "regression",
     "instructions",
@@ -26,6 +26,7 @@ const BENCHMARKS: [&str; 31] = [
     "templates",
     "code",
     "broadcast",
+    "campaign",
     "workflows",
     "fan-out",
     "fan-out-regression",
@@ -44,7 +45,7 @@ const BENCHMARKS: [&str; 31] = [
     "restore",
 ];
 /// The benchmarks that take `--store`.
-const BENCHMARKS_ON_EITHER_STORE: [&str; 5] = ["email-api", "templates", "code", "idle", "growth"];
+const BENCHMARKS_ON_EITHER_STORE: [&str; 6] = ["email-api", "templates", "code", "campaign", "idle", "growth"];
 
 #[derive(Clone)]
 pub(crate) struct BenchPlan {

@@ -54,7 +54,7 @@ impl Program {
         }
         match benchmark {
             "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
-            "templates" => self.accepts_config("[templates]\nstored = []\n").await,
+            "templates" | "campaign" => self.accepts_config("[templates]\nstored = []\n").await,
             "workflows" | "trigger" | "fan-out" | "fan-out-regression" => self.accepts_config("[workflows]\n").await,
             "history" | "trigger-postgres" | "records-growth" | "records-memory" | "streams" | "fairness"
             | "everyday" => self.accepts_config("[history]\nrecords = false\n").await,

@@ -105,6 +105,13 @@ impl RedisServer {
         Ok(data_bytes)
     }
 
+    /// Returns how many scripts the server has run.
+    pub(crate) async fn script_calls(&self) -> Result<f64> {
+        let stats: String = redis::cmd("INFO").arg("commandstats").query_async(&mut self.connect().await?).await?;
+        let lines = stats.lines().filter(|line| line.starts_with("cmdstat_eval"));
+        Ok(lines.filter_map(|line| line.split(['=', ',']).nth(1)?.parse::<f64>().ok()).sum())
+    }
+
     pub(crate) async fn stop(self) -> Result<()> {
         self.server.stop().await
     }

@@ -16,7 +16,7 @@ use crate::requests::{due_in_a_month, receipt_request};
 use crate::sampling::{per_item, percentile_ms, run_concurrently};
 
 /// The name under which both servers have a copy of the built-in receipt.
-const RECEIPT_COPY_NAME: &str = "shop_receipt";
+pub(crate) const RECEIPT_COPY_NAME: &str = "shop_receipt";
 const RECEIPT_FILES: [(&str, &str); 7] = [
     ("meta.toml", include_str!("../../templates/receipt/meta.toml")),
     ("subject.txt", include_str!("../../templates/receipt/subject.txt")),
@@ -38,6 +38,10 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     measure_latency(plan, report).await
 }
 
+pub(crate) async fn publish_receipt_copy(client: &mut ApiClient) -> Result<()> {
+    publish(client, RECEIPT_COPY_NAME, json!(BTreeMap::from(RECEIPT_FILES))).await
+}
+
 async fn measure_cpu(plan: &BenchPlan) -> Result<[ReportRow; 2]> {
     eprintln!("templates: CPU time per email");
     let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
@@ -45,7 +49,7 @@ async fn measure_cpu(plan: &BenchPlan) -> Result<[ReportRow; 2]> {
     let folder_node = Installation::start(&plan.program, plan.store, &sink.config(), &files).await?;
     let stored_node = Installation::start(&plan.program, plan.store, &sink.config(), &[]).await?;
     let mut client = stored_node.connect().await?;
-    publish(&mut client, RECEIPT_COPY_NAME, json!(BTreeMap::from(RECEIPT_FILES))).await?;
+    publish_receipt_copy(&mut client).await?;
     let brand = json!({"name": "Acme", "color": "#0f766e", "logo_url": "https://acme.example/logo.png",
         "reply_to": "support@acme.example", "footer": "Acme Ltd, 1 Main Street, Springfield"});
     client.put("/v1/brands/acme", &brand).await?;

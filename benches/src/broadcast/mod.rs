@@ -2,6 +2,7 @@
 //! during the broadcast and, with ten nodes killed along the way, how many emails each recipient got and the peak
 //! memory per node.
 
+pub(crate) mod cost;
 mod nodes;
 mod relay;
 pub(crate) mod selection;
@@ -21,6 +22,7 @@ use crate::http_load::{build_post_request, read_response};
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
 use crate::sampling::per_second;
+use crate::stores::StoreKind;
 use nodes::Nodes;
 use relay::Relay;
 
@@ -47,7 +49,8 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?.to_string();
     let relay_task = tokio::spawn(bench.relay.clone().listen(listener));
-    let mut nodes = Nodes::start(&plan.program, &address).await?;
+    let mut nodes = Nodes::start(&plan.program, StoreKind::Redis, &address).await?;
+    nodes.installation.add_node().await?;
     let broadcast_path = create_broadcast(&nodes, plan.backlog).await?;
     report.add(bench.measure_code_latency(plan, &nodes, &broadcast_path).await?);
     report.add(bench.finish_with_kills(plan.backlog, &mut nodes, &broadcast_path).await?);

@@ -1,4 +1,4 @@
-//! Two real servers sharing one Redis, with helpers for sending them requests.
+//! Real servers that share one store, with helpers for sending them requests.
 
 use anyhow::Result;
 use serde_json::Value;
@@ -19,11 +19,9 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Starts two nodes with the default configuration, except for the store and the relay.
-    pub(super) async fn start(server_binary: &Program, relay_address: &str) -> Result<Self> {
-        let mut installation =
-            Installation::start(server_binary, StoreKind::Redis, &provider_config(relay_address), &[]).await?;
-        installation.add_node().await?;
+    /// Starts one node with the default configuration, except for the store and the relay.
+    pub(super) async fn start(server_binary: &Program, store: StoreKind, relay_address: &str) -> Result<Self> {
+        let installation = Installation::start(server_binary, store, &provider_config(relay_address), &[]).await?;
         Ok(Self { installation, peak_resident_mib: 0.0 })
     }
 

@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-/// Response delay per broadcast email while the relay is in slow mode.
+/// In slow mode, the delay of each reply about a broadcast's email. A client that pipelines waits for two.
 const SLOW_MODE_DELAY: Duration = Duration::from_millis(20);
 
 pub(super) struct Relay {
@@ -66,6 +66,7 @@ impl Relay {
                 row_index =
                     recipient.strip_prefix("row").and_then(|rest| rest.split('@').next()?.parse::<usize>().ok());
             } else if line.starts_with("DATA") {
+                self.delay_reply(row_index).await;
                 stream.write_all((std::mem::take(&mut replies) + "354 go on\r\n").as_bytes()).await?;
                 email.clear();
                 while !email.ends_with(b"\r\n.\r\n") {
@@ -74,6 +75,7 @@ impl Relay {
                     }
                 }
                 self.record_arrival(row_index).await?;
+                self.delay_reply(row_index).await;
             }
             replies += "250 ok\r\n";
         }
@@ -84,9 +86,12 @@ impl Relay {
             Some(row_index) => drop(self.email_count_by_row[row_index].fetch_add(1, Ordering::Relaxed)),
             None => self.code_arrivals.send(Instant::now()).await?,
         }
+        Ok(())
+    }
+
+    async fn delay_reply(&self, row_index: Option<usize>) {
         if row_index.is_some() && self.is_slow.load(Ordering::Relaxed) {
             tokio::time::sleep(SLOW_MODE_DELAY).await;
         }
-        Ok(())
     }
 }

@@ -25,8 +25,29 @@ pub(super) struct CampaignResult {
     pub redis_micros: f64,
     pub script_calls: f64,
     pub code_p99_ms: f64,
+    /// The share of the machine's cores that nothing used, the mock included.
+    pub idle_percent: f64,
     /// Of the servers, without Redis and their children.
     pub peak_mib: f64,
+}
+
+/// How the machine's cores have spent their time since it started.
+struct CoreTicks {
+    idle: f64,
+    total: f64,
+}
+
+impl CoreTicks {
+    fn read() -> Result<Self> {
+        // The first line has the ticks for user, nice, system, idle, iowait, irq and softirq.
+        let stat = std::fs::read_to_string("/proc/stat")?;
+        let ticks: Vec<f64> = stat.split_whitespace().skip(1).take(7).map(str::parse).collect::<Result<_, _>>()?;
+        Ok(Self { idle: ticks.iter().skip(3).take(2).sum(), total: ticks.iter().sum() })
+    }
+
+    fn idle_percent_since(&self, earlier: &Self) -> f64 {
+        100.0 * (self.idle - earlier.idle) / (self.total - earlier.total)
+    }
 }
 
 pub(super) struct Campaign<'a> {
@@ -42,9 +63,10 @@ impl Campaign<'_> {
         let mut client = ApiClient::connect(&self.servers[0].address).await?;
         // Opens the connection to the mock.
         self.time_code(&mut client, count).await?;
-        let calls_before = self.script_calls().await?;
+        let calls_before = self.redis.script_calls().await?;
         let total_before = self.cpu_time()?;
         let redis_before = self.redis.cpu_time()?;
+        let ticks_before = CoreTicks::read()?;
         let started = Instant::now();
         let rate = std::cell::OnceCell::new();
         let pushes = async {
@@ -61,6 +83,7 @@ impl Campaign<'_> {
             Ok(percentile_ms(&mut latencies, 99))
         };
         let (rate, code_p99_ms) = tokio::try_join!(pushes, codes)?;
+        let idle_percent = CoreTicks::read()?.idle_percent_since(&ticks_before);
         sleep(COOLDOWN_DELAY).await;
         // Checks for late copies.
         self.sink.wait_for_everyone().await?;
@@ -69,8 +92,9 @@ impl Campaign<'_> {
             rate,
             total_micros: micros_per_push(self.cpu_time()?.saturating_sub(total_before)),
             redis_micros: micros_per_push(self.redis.cpu_time()?.saturating_sub(redis_before)),
-            script_calls: per_item(self.script_calls().await? - calls_before, count),
+            script_calls: per_item(self.redis.script_calls().await? - calls_before, count),
             code_p99_ms,
+            idle_percent,
             peak_mib: self.servers.iter().map(ChildServer::peak_resident_mib).sum::<Result<_>>()?,
         })
     }
@@ -88,12 +112,5 @@ impl Campaign<'_> {
 
     fn cpu_time(&self) -> Result<Duration> {
         self.servers.iter().map(ChildServer::cpu_time).chain([self.redis.cpu_time()]).sum()
-    }
-
-    async fn script_calls(&self) -> Result<f64> {
-        let stats: String =
-            redis::cmd("INFO").arg("commandstats").query_async(&mut self.redis.connect().await?).await?;
-        let lines = stats.lines().filter(|line| line.starts_with("cmdstat_eval"));
-        Ok(lines.filter_map(|line| line.split(['=', ',']).nth(1)?.parse::<f64>().ok()).sum())
     }
 }

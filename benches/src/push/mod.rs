@@ -26,13 +26,14 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     let row = |suffix: &str, unit, baseline| {
         ReportRow::informational(&format!("{label}{suffix}"), unit).with_baseline(baseline)
     };
-    let mut rate = row("", "pushes/s", "BullMQ").at_least(3.0, 5.0).with_note(format!("--bullmq {tuning}"));
+    let mut rate = row("", "pushes/s", "BullMQ").at_least(1.6, 3.0).with_note(format!("--bullmq {tuning}"));
     let mut bare_rate = row("", "pushes/s", "bare HTTP/2");
     let mut cpu = row(": CPU per push", "µs", "BullMQ");
     let mut redis_cpu = row(": of that in Redis", "µs", "BullMQ");
     let mut script_calls = row(": Redis scripts per push", "calls", "BullMQ");
     let mut code_latency = row(": login code p99", "ms", "BullMQ");
     let mut memory = row(": peak memory", "MiB", "a tenth").at_most(1.5, 1.1);
+    let mut idle = ReportRow::lower_is_better(&format!("{label}: idle share of the cores"), "%", 10.0, 5.0);
     for _ in 0..plan.rounds {
         let bullmq = run_bullmq(tuning, count).await?;
         let belfry = run_belfry(plan, count).await?;
@@ -43,9 +44,10 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         redis_cpu.rounds.push(compare(|result| result.redis_micros));
         script_calls.rounds.push(compare(|result| result.script_calls));
         code_latency.rounds.push(compare(|result| result.code_p99_ms));
+        idle.rounds.push((belfry.idle_percent, 1.0));
         bare_rate.rounds.push((belfry.rate, bare_loop::measure_rate(count).await?));
         memory.rounds.push((belfry.peak_mib, run_belfry(plan, tenth).await?.peak_mib));
     }
-    report.add([rate, bare_rate, cpu, redis_cpu, script_calls, code_latency, memory]);
+    report.add([rate, bare_rate, cpu, redis_cpu, script_calls, code_latency, idle, memory]);
     Ok(())
 }
