@@ -49,11 +49,23 @@ impl DeliveryStore for RedisStore {
     }
 
     async fn mark_attempted(&self, batch: Vec<MarkAttemptedRequest>) -> Result<Vec<WriteResult>> {
-        self.mark_all_attempted(&batch).await
+        self.write_under_claims(&[], &batch).await
     }
 
     async fn settle(&self, batch: Vec<SettleRequest>) -> Result<Vec<WriteResult>> {
-        self.settle_all(&batch).await
+        self.write_under_claims(&batch, &[]).await
+    }
+
+    async fn settle_and_mark(
+        &self,
+        settles: Vec<SettleRequest>,
+        marks: Vec<MarkAttemptedRequest>,
+    ) -> Result<Vec<WriteResult>> {
+        if self.client.waits_for_replicas() || self.client.waits_for_disk() {
+            // Only marks must be durable. A settle must succeed even while no replica answers.
+            return belfry_core::ports::deliveries::settle_and_mark_separately(self, settles, marks).await;
+        }
+        self.write_under_claims(&settles, &marks).await
     }
 
     async fn apply(&self, batch: Vec<Delivery>) -> Result<Vec<WriteResult>> {

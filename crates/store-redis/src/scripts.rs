@@ -62,7 +62,6 @@ scripts! {
     claim allow_oom retry_flag 6: COMMON INDEX;
     announce allow_oom: ;
     renew allow_oom: EACH_SHARD;
-    mark_attempted allow_oom: EACH_SHARD;
     settle allow_oom: EACH_SHARD RECORD PUT;
     apply allow_oom: EACH_SHARD RECORD PUT;
     reclaim allow_oom: EACH_SHARD RECORD PUT;

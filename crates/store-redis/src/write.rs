@@ -28,6 +28,43 @@ struct WriteItems {
     batch_indexes: Vec<usize>,
 }
 
+/// An item of `lua/settle.lua`.
+enum ClaimWrite<'a> {
+    /// With the delivery's next state.
+    Settle(&'a State, EncodedSettle<&'a [u8]>),
+    Mark(&'a MarkAttemptedRequest),
+}
+
+impl ClaimWrite<'_> {
+    const fn id(&self) -> DeliveryId {
+        match self {
+            Self::Settle(_, settle) => settle.id,
+            Self::Mark(mark) => mark.id,
+        }
+    }
+
+    const fn token(&self) -> ClaimToken {
+        match self {
+            Self::Settle(_, settle) => settle.token,
+            Self::Mark(mark) => mark.token,
+        }
+    }
+
+    fn push_args(&self, args: &mut ArgList) {
+        let (new_rev, parts): (u64, [&[u8]; 3]) = match self {
+            Self::Settle(_, settle) => (settle.rev, [settle.header, settle.lane, settle.body]),
+            Self::Mark(mark) => (mark.rev.saturating_add(1), [&[]; 3]),
+        };
+        args.push_joined(&[&codec::encode_claim_token(self.token()), &codec::encode_u48(new_rev)]);
+        args.push(match self {
+            // The delivery may remain `Sending` only with this claim's fence. Otherwise, force the comparison to fail.
+            Self::Settle(State::Sending { fence }, settle) if *fence != settle.token.fence => IMPOSSIBLE_REV,
+            _ => codec::encode_u48(new_rev.wrapping_sub(1)),
+        });
+        parts.iter().for_each(|part| args.push(part));
+    }
+}
+
 impl RedisStore {
     pub(super) async fn renew_all(&self, claims: &[(DeliveryId, ClaimToken)]) -> Result<Vec<RenewResult>> {
         let items = self.group_by_shard(
@@ -47,63 +84,42 @@ impl RedisStore {
         results.collect()
     }
 
-    pub(super) async fn mark_all_attempted(&self, batch: &[MarkAttemptedRequest]) -> Result<Vec<WriteResult>> {
-        let push_args = |request: &MarkAttemptedRequest, args: &mut ArgList| {
-            args.push(codec::encode_claim_token(request.token));
-            args.push(codec::encode_u48(request.rev));
-            args.push(codec::encode_u48(request.rev.saturating_add(1)));
-        };
-        let items = self.group_by_shard(batch.iter(), |request| request.id, push_args);
-        let replies = self.run_write_batch(&self.scripts.mark_attempted, items, WaitFor::Durable).await?;
-        let results = batch.iter().zip(replies).map(|(request, reply)| {
-            let result = self.parse_write_result(request.id, reply)?;
-            match result {
-                WriteResult::Done => {
-                    self.recent_writes_for(request.id).record_attempted(request.id, request.token, request.rev + 1)
-                }
-                WriteResult::Stale | WriteResult::NotFound => {
-                    self.recent_writes_for(request.id).forget_claim(request.id, request.token)
-                }
-                WriteResult::Conflict(_) | WriteResult::Unavailable => {}
-            }
-            Ok(result)
-        });
-        results.collect()
-    }
-
-    pub(super) async fn settle_all(&self, batch: &[SettleRequest]) -> Result<Vec<WriteResult>> {
-        let mut parts = ArgList::with_capacity(3 * batch.len(), codec::TYPICAL_BODY_LEN * batch.len());
-        batch.iter().for_each(|request| push_settle_args(request, &mut parts));
+    /// Returns the results of `settles`, followed by those of `marks`.
+    pub(super) async fn write_under_claims(
+        &self,
+        settles: &[SettleRequest],
+        marks: &[MarkAttemptedRequest],
+    ) -> Result<Vec<WriteResult>> {
+        let mut parts = ArgList::with_capacity(3 * settles.len(), codec::TYPICAL_BODY_LEN * settles.len());
+        settles.iter().for_each(|request| push_settle_args(request, &mut parts));
         let mut parts = parts.iter();
-        let encode_settle = |request: &SettleRequest| {
+        let mut writes = Vec::with_capacity(settles.len() + marks.len());
+        writes.extend(settles.iter().map(|request| {
             let [header, lane, body] = std::array::from_fn(|_| parts.next().unwrap_or_default());
-            EncodedSettle { id: request.next.id, token: request.token, rev: request.next.rev, header, lane, body }
-        };
-        let encoded: Vec<EncodedSettle<&[u8]>> = batch.iter().map(encode_settle).collect();
-        let push_args = |(request, encoded): (&SettleRequest, &EncodedSettle<&[u8]>), args: &mut ArgList| {
-            let expected_rev = match request.next.state {
-                // The delivery may remain `Sending` only with this claim's fence. Otherwise, force the comparison to
-                // fail.
-                State::Sending { fence } if fence != request.token.fence => IMPOSSIBLE_REV,
-                _ => codec::encode_u48(request.next.rev.wrapping_sub(1)),
-            };
-            args.push_joined(&[&codec::encode_claim_token(encoded.token), &codec::encode_u48(encoded.rev)]);
-            args.push(expected_rev);
-            [encoded.header, encoded.lane, encoded.body].iter().for_each(|arg| args.push(arg));
-        };
-        let items = self.group_by_shard(batch.iter().zip(&encoded), |(_, encoded)| encoded.id, push_args);
-        let replies = self.run_write_batch(&self.scripts.settle, items, WaitFor::Executed).await;
-        let replies = self.notify_workers_of_enqueued(batch.iter().map(|request| &*request.next), replies)?;
+            let encoded =
+                EncodedSettle { id: request.next.id, token: request.token, rev: request.next.rev, header, lane, body };
+            ClaimWrite::Settle(&request.next.state, encoded)
+        }));
+        writes.extend(marks.iter().map(ClaimWrite::Mark));
+        let items = self.group_by_shard(writes.iter(), ClaimWrite::id, ClaimWrite::push_args);
+        let wait_for = if marks.is_empty() { WaitFor::Executed } else { WaitFor::Durable };
+        let replies = self.run_write_batch(&self.scripts.settle, items, wait_for).await;
+        let replies = self.notify_workers_of_enqueued(settles.iter().map(|request| &*request.next), replies)?;
         let now = self.clock.now();
-        let results = batch.iter().zip(encoded).zip(replies).map(|((request, encoded), reply)| {
-            let result = self.parse_write_result(encoded.id, reply)?;
-            let recent_writes = self.recent_writes_for(encoded.id);
-            match result {
-                WriteResult::Done => {
-                    recent_writes.record_settle(now, &encoded, matches!(request.next.state, State::Sending { .. }))
+        let results = writes.iter().zip(replies).map(|(write, reply)| {
+            let result = self.parse_write_result(write.id(), reply)?;
+            let recent_writes = self.recent_writes_for(write.id());
+            match (&result, write) {
+                (WriteResult::Done, ClaimWrite::Settle(state, encoded)) => {
+                    recent_writes.record_settle(now, encoded, matches!(state, State::Sending { .. }))
                 }
-                WriteResult::Stale | WriteResult::NotFound => recent_writes.forget_claim(encoded.id, encoded.token),
-                WriteResult::Conflict(_) | WriteResult::Unavailable => {}
+                (WriteResult::Done, ClaimWrite::Mark(mark)) => {
+                    recent_writes.record_attempted(mark.id, mark.token, mark.rev + 1)
+                }
+                (WriteResult::Stale | WriteResult::NotFound, _) => {
+                    recent_writes.forget_claim(write.id(), write.token())
+                }
+                (WriteResult::Conflict(_) | WriteResult::Unavailable, _) => {}
             }
             Ok(result)
         });

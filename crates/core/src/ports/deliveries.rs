@@ -274,6 +274,30 @@ pub fn find_sms_to(record: NotificationRecord, address_hash: &str) -> Option<(Ow
     ))
 }
 
+/// Implements [`DeliveryStore::settle_and_mark`] with two concurrent calls.
+///
+/// # Errors
+/// Every call has failed. If only one has, the results of its items are [`WriteResult::Unavailable`].
+pub async fn settle_and_mark_separately<S: DeliveryStore + ?Sized>(
+    store: &S,
+    settles: Vec<SettleRequest>,
+    marks: Vec<MarkAttemptedRequest>,
+) -> Result<Vec<WriteResult>, StoreError> {
+    let (settle_count, mark_count) = match (settles.len(), marks.len()) {
+        (_, 0) => return store.settle(settles).await,
+        (0, _) => return store.mark_attempted(marks).await,
+        counts => counts,
+    };
+    match futures::future::join(store.settle(settles), store.mark_attempted(marks)).await {
+        (Err(_), Err(error)) => Err(error),
+        (settled, marked) => {
+            let mut results = settled.unwrap_or_else(|_| vec![WriteResult::Unavailable; settle_count]);
+            results.extend(marked.unwrap_or_else(|_| vec![WriteResult::Unavailable; mark_count]));
+            Ok(results)
+        }
+    }
+}
+
 #[async_trait]
 pub trait DeliveryStore: Send + Sync + 'static {
     /// If this store includes a [history store](super::history), returns the live store alone.
@@ -325,6 +349,16 @@ pub trait DeliveryStore: Send + Sync + 'static {
 
     /// Writes under a claim; the token and `rev` must match the stored ones. `next` may be in another lane.
     async fn settle(&self, batch: Vec<SettleRequest>) -> Result<Vec<WriteResult>, StoreError>;
+
+    /// Does both [`Self::settle`] and [`Self::mark_attempted`], for different deliveries, in one round trip if the store
+    /// can. Returns the results of `settles`, followed by those of `marks`.
+    async fn settle_and_mark(
+        &self,
+        settles: Vec<SettleRequest>,
+        marks: Vec<MarkAttemptedRequest>,
+    ) -> Result<Vec<WriteResult>, StoreError> {
+        settle_and_mark_separately(self, settles, marks).await
+    }
 
     /// Writes without a claim if the stored `rev` is `next.rev - 1`. Never ends a claim that a worker holds.
     async fn apply(&self, batch: Vec<Delivery>) -> Result<Vec<WriteResult>, StoreError>;

@@ -60,16 +60,22 @@ impl DeliveryStore for CombinedStore {
     }
 
     async fn mark_attempted(&self, batch: Vec<MarkAttemptedRequest>) -> Result<Vec<WriteResult>> {
-        let ids: Vec<DeliveryId> = batch.iter().map(|request| request.id).collect();
-        let mut results = self.live.mark_attempted(batch).await?;
-        self.correct_claim_results(&mut results, &ids, &[]).await;
-        Ok(results)
+        self.settle_and_mark(Vec::new(), batch).await
     }
 
     async fn settle(&self, batch: Vec<SettleRequest>) -> Result<Vec<WriteResult>> {
-        let (ids, updated_deliveries): (Vec<DeliveryId>, Vec<Arc<Delivery>>) =
-            batch.iter().map(|request| (request.next.id, request.next.clone())).unzip();
-        let mut results = self.live.settle(batch).await?;
+        self.settle_and_mark(batch, Vec::new()).await
+    }
+
+    async fn settle_and_mark(
+        &self,
+        settles: Vec<SettleRequest>,
+        marks: Vec<MarkAttemptedRequest>,
+    ) -> Result<Vec<WriteResult>> {
+        let (mut ids, updated_deliveries): (Vec<DeliveryId>, Vec<Arc<Delivery>>) =
+            settles.iter().map(|request| (request.next.id, request.next.clone())).unzip();
+        ids.extend(marks.iter().map(|request| request.id));
+        let mut results = self.live.settle_and_mark(settles, marks).await?;
         self.correct_claim_results(&mut results, &ids, &updated_deliveries).await;
         Ok(results)
     }

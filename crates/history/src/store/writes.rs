@@ -121,7 +121,7 @@ impl CombinedStore {
 
     /// A write under a claim gets `NotFound` if its record has since moved to the history store, which means that the
     /// claim has ended. Replaces such results with `Done` or `Stale`. `ids` and `updated_deliveries` are in the order
-    /// of `results`; `updated_deliveries` may be empty.
+    /// of `results`; `updated_deliveries` may end early.
     pub(super) async fn correct_claim_results(
         &self,
         results: &mut [WriteResult],

@@ -56,7 +56,7 @@ end
 -- State codes run from least to most finished. Codes up to `queued` mean that the delivery is waiting.
 
 -- A delivery's value is the `delivery` header, then the queue name, collapse group and lane, then a body that only Rust
--- reads. Header fields written by claim and mark_attempted override the body. Scripts read and write in place and only
+-- reads. Header fields written by a claim or a mark override the body. Scripts read and write in place and only
 -- the fields they need: unpacking the whole header costs more than all their other work.
 
 -- Offset of the last byte before the body when all three strings have their maximum length.

@@ -1,7 +1,7 @@
 -- Ends expired claims.
 -- Keys: the deliveries. Arguments, per item: the token and lease expiry that were seen, the expected rev, update,
 -- lane, body.
--- Returns as mark_attempted does. If there is no claim, returns STALE with the stored value: this may be a retry of a
+-- Returns as settle does. If there is no claim, returns STALE with the stored value: this may be a retry of a
 -- reclaim whose reply was lost.
 local now = clock()
 return each_item(6, function(key, at)

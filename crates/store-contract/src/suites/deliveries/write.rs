@@ -22,6 +22,7 @@ on_every_record_store!(
     apply_never_ends_or_creates_a_claim,
     writes_to_a_missing_delivery_report_not_found,
     each_item_of_a_batch_succeeds_or_fails_independently,
+    settles_and_marks_share_a_call_that_can_be_repeated,
     an_item_of_a_batch_sees_the_writes_of_earlier_items,
     each_claim_of_a_batch_has_its_own_fence_and_lease,
     a_notification_has_the_state_of_its_least_finished_delivery,
@@ -189,6 +190,33 @@ async fn each_item_of_a_batch_succeeds_or_fails_independently(h: Harness) {
     let conflict = WriteResult::Conflict(Box::new(claims[2].delivery.clone()));
     assert_eq!(results, [WriteResult::Done, WriteResult::Stale, conflict, WriteResult::Done]);
     assert_eq!(h.records().list_active_claims(10).await.unwrap().len(), 2);
+}
+
+async fn settles_and_marks_share_a_call_that_can_be_repeated(h: Harness) {
+    h.create(intent_for(&h, "k", "acme", 5)).await;
+    let claims = h.claim_batch(claim_request(1, 5)).await.claims;
+    let (settled, marked) = claims.split_at(2);
+    let mut settles = Vec::from_iter(
+        settled.iter().map(|claim| SettleRequest::new(ended(&h, &claim.delivery, State::Accepted), claim.token)),
+    );
+    let mut marks = Vec::from_iter(marked.iter().map(|claim| MarkAttemptedRequest {
+        id: claim.delivery.id,
+        token: claim.token,
+        rev: 1,
+    }));
+    settles[0].token.nonce += 1;
+    marks[1].token.fence += 1;
+    marks[2].rev += 1;
+    let conflict = WriteResult::Conflict(Box::new(marked[2].delivery.clone()));
+    let expected = [WriteResult::Stale, WriteResult::Done, WriteResult::Done, WriteResult::Stale, conflict];
+    for _ in 0..2 {
+        assert_eq!(h.records().settle_and_mark(settles.clone(), marks.clone()).await.unwrap(), expected);
+    }
+    assert_eq!(h.load_delivery(&settled[1].delivery).await, *settles[1].next);
+    let attempted = Delivery { marked_attempted: true, rev: 2, ..marked[0].delivery.clone() };
+    for delivery in [&settled[0].delivery, &attempted, &marked[1].delivery, &marked[2].delivery] {
+        assert_eq!(h.load_delivery(delivery).await, *delivery);
+    }
 }
 
 async fn an_item_of_a_batch_sees_the_writes_of_earlier_items(h: Harness) {
