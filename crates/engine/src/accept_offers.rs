@@ -130,14 +130,14 @@ impl EngineState {
         if self.health.allowance(&lane.provider, now) != CallAllowance::Unlimited {
             return None;
         }
-        let (claim_limit, accept_limit) = self.call_slots.claim_and_accept_limits(&lane.provider, provider.concurrency);
+        let limits = self.claim_limits(&lane.provider, provider.concurrency);
         let Some(plan) = &provider.pace else {
-            return Some((None, self.permits.try_acquire_for_offer(lane, claim_limit, accept_limit)?));
+            return Some((None, self.permits.try_acquire_for_offer(lane, limits.turns, limits.at_accept)?));
         };
         // The rate limit is shared with the claimer. Reserve rate capacity first, then take a permit from the claimer's
         // pool. Taking the permit fails if a claim request in flight may have counted on the same capacity.
         let rate_permit = self.rate_limiter.try_reserve(lane, plan, now)?;
-        Some((Some(rate_permit), self.permits.try_acquire_for_offer(lane, claim_limit, 0)?))
+        Some((Some(rate_permit), self.permits.try_acquire_for_offer(lane, limits.turns, 0)?))
     }
 
     /// Passes the granted claims to [`start_attempts`], and releases the capacity reserved for declined offers.
@@ -180,10 +180,12 @@ pub(super) async fn start_attempts(engine: SharedState, context: WorkerContext) 
             let count = granted_claims.len().min(MAX_BATCH_ITEMS);
             engine.deps.telemetry.record(&TelemetryEvent::ClaimedAtAccept { count });
             let claims = granted_claims[..count].iter().map(|granted| &*granted.claim);
-            let consent_lookup = consent::load_for_claims(&engine, claims, consent::Claimed::AtAccept);
+            let claimed_when = consent::Claimed::AtAccept;
+            let consent_lookup = consent::load_for_claims(&engine, claims, claimed_when);
             for GrantedClaim { claim, lease_guard, reservation } in granted_claims.drain(..count) {
                 let Reservation { permit, rate_permit, .. } = reservation;
-                let task = attempt::Task { claim, consent: consent_lookup.clone(), lease_guard, permit, rate_permit };
+                let consent = consent_lookup.clone();
+                let task = attempt::Task { claim, claimed_when, consent, lease_guard, permit, rate_permit };
                 attempt::spawn(&engine, task, None);
             }
         }

@@ -25,9 +25,24 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// transaction rewrites the same few database pages.
 pub(super) const BATCH_LINGER: Duration = Duration::from_millis(2);
 
+/// How much longer a batch waits while it has only [`Urgency::Backlog`] items, and fewer than [`MIN_BACKLOG_BATCH`].
+const BACKLOG_LINGER: Duration = Duration::from_millis(8);
+/// Also bounds how many more outcomes a crash can lose because of that wait.
+const MIN_BACKLOG_BATCH: usize = 8;
+
+/// How long a write may wait for others to join its batch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Urgency {
+    Now,
+    /// Up to [`BATCH_LINGER`].
+    Soon,
+    /// Longer, because nothing waits for the write, and its lane's backlog will cause more like it.
+    Backlog,
+}
+
 struct PendingWrite<T, R> {
     item: T,
-    is_urgent: bool,
+    urgency: Urgency,
     reply: oneshot::Sender<R>,
 }
 
@@ -45,7 +60,7 @@ pub(super) struct BatchLoop<T, R> {
     retry_queue: std::sync::Mutex<VecDeque<PendingWrite<T, R>>>,
     retry_needed: Notify,
     write: WriteFn<T, R>,
-    operation: &'static str,
+    operation: fn(&T) -> &'static str,
     telemetry: Arc<dyn TelemetrySink>,
     clock: Arc<dyn Clock>,
 }
@@ -57,8 +72,12 @@ where
 {
     /// Creates a batcher and its loop. `write` receives up to [`MAX_BATCH_ITEMS`] items and returns one result for
     /// each, in order. Writes are retried until the store accepts them, because a known outcome must not be lost.
-    /// Each failure is reported as one of `operation`.
-    pub(super) fn new<W, F>(deps: &EngineDeps, operation: &'static str, write: W) -> (Self, Arc<BatchLoop<T, R>>)
+    /// A failure is reported under the name that `operation` returns for the last item that failed.
+    pub(super) fn new<W, F>(
+        deps: &EngineDeps,
+        operation: fn(&T) -> &'static str,
+        write: W,
+    ) -> (Self, Arc<BatchLoop<T, R>>)
     where
         W: Fn(Vec<T>) -> F + Send + Sync + 'static,
         F: Future<Output = Result<Vec<R>, StoreError>> + Send + 'static,
@@ -78,17 +97,17 @@ where
     }
 
     /// Submits a write and returns its result. Returns `None` if the batcher is gone (the node is shutting down) or
-    /// lost the write in a panic. An `is_urgent` write does not wait for the batch to fill.
-    pub(super) async fn write(&self, item: T, is_urgent: bool) -> Option<R> {
+    /// lost the write in a panic.
+    pub(super) async fn write(&self, item: T, urgency: Urgency) -> Option<R> {
         let (reply, response) = oneshot::channel();
-        self.queue.send(PendingWrite { item, is_urgent, reply }).await.ok()?;
+        self.queue.send(PendingWrite { item, urgency, reply }).await.ok()?;
         response.await.ok()
     }
 
     /// Submits a write without waiting for its result. The write is dropped if the queue is full.
     pub(super) fn write_detached(&self, item: T) {
         let (reply, _) = oneshot::channel();
-        drop(self.queue.try_send(PendingWrite { item, is_urgent: false, reply }));
+        drop(self.queue.try_send(PendingWrite { item, urgency: Urgency::Soon, reply }));
     }
 }
 
@@ -111,7 +130,14 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
         let mut receiver = self.receiver.lock().await;
         let mut batch = Vec::with_capacity(MAX_BATCH_ITEMS);
         while context.idle(receiver.recv_many(&mut batch, MAX_BATCH_ITEMS)).await > 0 {
-            self.fill_batch(&mut receiver, &mut batch).await;
+            self.fill_batch(&mut receiver, &mut batch, BACKLOG_LINGER, |batch| {
+                batch.len() < MIN_BACKLOG_BATCH && batch.iter().all(|pending| pending.urgency == Urgency::Backlog)
+            })
+            .await;
+            self.fill_batch(&mut receiver, &mut batch, BATCH_LINGER, |batch| {
+                batch.len() < MAX_BATCH_ITEMS && batch.iter().all(|pending| pending.urgency != Urgency::Now)
+            })
+            .await;
             self.write_batch(std::mem::take(&mut batch)).await;
         }
     }
@@ -160,22 +186,30 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
             }
         }
         let any_failed = !failed_writes.is_empty();
-        if any_failed {
-            self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: self.operation, error });
+        if let Some(operation) = failed_writes.last().map(|pending| (self.operation)(&pending.item)) {
+            self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error });
             self.lock_retry_queue().extend(failed_writes);
             self.retry_needed.notify_one();
         }
         any_failed
     }
 
-    async fn fill_batch(&self, receiver: &mut mpsc::Receiver<PendingWrite<T, R>>, batch: &mut Vec<PendingWrite<T, R>>) {
-        let mut linger = self.clock.sleep_until(self.clock.monotonic() + BATCH_LINGER);
-        while batch.len() < MAX_BATCH_ITEMS && batch.iter().all(|pending| !pending.is_urgent) {
+    /// Adds writes to the batch while it `may_wait`, for at most `linger`.
+    async fn fill_batch(
+        &self,
+        receiver: &mut mpsc::Receiver<PendingWrite<T, R>>,
+        batch: &mut Vec<PendingWrite<T, R>>,
+        linger: Duration,
+        may_wait: fn(&[PendingWrite<T, R>]) -> bool,
+    ) {
+        let mut timer = None;
+        while may_wait(batch) {
+            let timer = timer.get_or_insert_with(|| self.clock.sleep_until(self.clock.monotonic() + linger));
             let remaining_capacity = MAX_BATCH_ITEMS - batch.len();
             tokio::select! {
                 biased;
                 received_count = receiver.recv_many(batch, remaining_capacity) => if received_count == 0 { return },
-                () = &mut linger => return,
+                () = timer => return,
             }
         }
     }

@@ -1,5 +1,5 @@
-//! Limits concurrent calls to each provider. Deliveries are claimed slightly ahead of their calls so that a provider is
-//! never idle during a store round trip. The held claims queue here for call slots, highest priority first.
+//! Limits concurrent calls to each provider. Deliveries are [claimed ahead](crate::pages) of their calls, and queue here
+//! for call slots, highest priority first.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,14 +9,6 @@ use belfry_domain::{Lane, Priority};
 use tokio::sync::oneshot;
 
 use crate::permits::available_permits;
-
-/// Claims are prefetched for the calls that a provider will make within this time. Must be longer than a claim request
-/// takes.
-const PREFETCH_WINDOW: Duration = Duration::from_millis(10);
-/// Like [`PREFETCH_WINDOW`], for the additional claims that are made at accept. Their permits are taken before the
-/// store call, so this must be longer than an accept and a consent lookup take on a busy node.
-const ACCEPT_WINDOW: Duration = Duration::from_millis(40);
-const MAX_PREFETCH: u16 = 256;
 
 const PRIORITY_COUNT: usize = Priority::ALL.len();
 
@@ -28,13 +20,16 @@ pub(super) enum SlotLimit {
     Exclusive,
     /// This many, of which some are reserved for the higher priorities.
     Shared(u16),
+    /// Like `Shared`, but waiters below high priority get their slots only once `group_size` are free, so that they can
+    /// share a store call. The lowest priority's share of `count` must be at least `group_size`.
+    Grouped { count: u16, group_size: u16 },
 }
 
 impl SlotLimit {
     pub(super) const fn count(self) -> u16 {
         match self {
             Self::Exclusive => 1,
-            Self::Shared(count) => count,
+            Self::Shared(count) | Self::Grouped { count, .. } => count,
         }
     }
 }
@@ -61,6 +56,19 @@ pub(super) struct CallSlot {
     /// The name of its semaphore.
     pub name: Arc<str>,
     priority: Priority,
+    /// Shared by the [grouped](SlotLimit::Grouped) slots that were granted together after a wait.
+    group: Option<Arc<()>>,
+}
+
+impl CallSlot {
+    pub(super) const fn is_in_group(&self) -> bool {
+        self.group.is_some()
+    }
+
+    /// Returns whether every other slot of its group has left it or been dropped.
+    pub(super) fn leave_group(&mut self) -> bool {
+        self.group.take().is_none_or(|group| Arc::into_inner(group).is_some())
+    }
 }
 
 impl Drop for CallSlot {
@@ -78,11 +86,11 @@ const fn priority_index(priority: Priority) -> usize {
 }
 
 impl PrioritySemaphore {
-    fn has_capacity(&self, priority: Priority) -> bool {
+    fn free_slots(&self, priority: Priority) -> usize {
         match self.limit {
-            SlotLimit::Exclusive => self.in_use == [0; PRIORITY_COUNT],
-            SlotLimit::Shared(count) => {
-                available_permits(priority, count, |level| self.in_use[priority_index(level)]) > 0
+            SlotLimit::Exclusive => usize::from(self.in_use == [0; PRIORITY_COUNT]),
+            SlotLimit::Shared(count) | SlotLimit::Grouped { count, .. } => {
+                available_permits(priority, count, |level| self.in_use[priority_index(level)]).into()
             }
         }
     }
@@ -91,15 +99,18 @@ impl PrioritySemaphore {
         self.in_use.iter().any(|count| *count > 0) || self.waiters.iter().any(|queue| !queue.is_empty())
     }
 
-    /// Returns the next waiter that may call now, and counts its slot as in use.
-    fn grant_next_waiter(&mut self) -> Option<(Priority, oneshot::Sender<CallSlot>)> {
-        for priority in Priority::ALL.iter().copied() {
-            if !self.waiters[priority_index(priority)].is_empty() && self.has_capacity(priority) {
-                self.in_use[priority_index(priority)] += 1;
-                return self.waiters[priority_index(priority)].pop_front().map(|waiter| (priority, waiter));
+    /// Returns how many waiters may have a slot now.
+    fn grantable_count(&self, priority: Priority) -> usize {
+        let waiter_count = self.waiters[priority_index(priority)].len();
+        let count = if waiter_count == 0 { 0 } else { self.free_slots(priority).min(waiter_count) };
+        match self.limit {
+            SlotLimit::Grouped { group_size, .. }
+                if priority != Priority::High && count < waiter_count.min(group_size.into()) =>
+            {
+                0
             }
+            _ => count,
         }
-        None
     }
 }
 
@@ -116,7 +127,7 @@ impl CallLimiter {
 
     fn take_slot(&self, semaphore: &mut PrioritySemaphore, priority: Priority) -> CallSlot {
         semaphore.in_use[priority_index(priority)] += 1;
-        CallSlot { limiter: self.clone(), name: semaphore.name.clone(), priority }
+        CallSlot { limiter: self.clone(), name: semaphore.name.clone(), priority, group: None }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, PrioritySemaphore>> {
@@ -129,7 +140,7 @@ impl CallLimiter {
             semaphore.limit = limit;
             let index = priority_index(lane.priority);
             // Slots are granted in FIFO order within a lane.
-            if semaphore.waiters[index].is_empty() && semaphore.has_capacity(lane.priority) {
+            if semaphore.waiters[index].is_empty() && semaphore.free_slots(lane.priority) > 0 {
                 return Ok(self.take_slot(semaphore, lane.priority));
             }
             // Cancelled waiters are at the front. They would pile up if no slot were ever released.
@@ -193,11 +204,21 @@ impl CallLimiter {
         let Some(semaphore) = semaphores.get_mut(name) else { return };
         let in_use = &mut semaphore.in_use[priority_index(priority)];
         *in_use = in_use.saturating_sub(1);
-        let grants: Vec<_> = std::iter::from_fn(|| semaphore.grant_next_waiter()).collect();
+        let mut grants = Vec::new();
+        for priority in Priority::ALL.iter().copied() {
+            let count = semaphore.grantable_count(priority);
+            let group = (count > 0 && matches!(semaphore.limit, SlotLimit::Grouped { .. })).then(Arc::default);
+            for group in std::iter::repeat_n(group, count) {
+                let Some(waiter) = semaphore.waiters[priority_index(priority)].pop_front() else { break };
+                let mut slot = self.take_slot(semaphore, priority);
+                slot.group = group;
+                grants.push((waiter, slot));
+            }
+        }
         drop(semaphores);
-        for (priority, waiter) in grants {
+        for (waiter, slot) in grants {
             // If the waiter was cancelled, the slot is dropped here and released again.
-            drop(waiter.send(CallSlot { limiter: self.clone(), name: name.clone(), priority }));
+            drop(waiter.send(slot));
         }
     }
 
@@ -210,23 +231,9 @@ impl CallLimiter {
         }
     }
 
-    /// Returns how many claims to hold for a provider: its `concurrency`, plus the calls it will finish within
-    /// [`PREFETCH_WINDOW`]. A prefetched claim waits at most that window, so prefetching barely shortens the time in
-    /// which a delivery can be cancelled.
-    pub(super) fn claim_limit(&self, provider: &str, concurrency: u16) -> u16 {
-        self.claim_and_accept_limits(provider, concurrency).0
-    }
-
-    /// Returns [`Self::claim_limit`], and the additional limit for claims made at accept: the calls that the
-    /// provider will finish within [`ACCEPT_WINDOW`].
-    pub(super) fn claim_and_accept_limits(&self, provider: &str, concurrency: u16) -> (u16, u16) {
-        let average_us = self.lock().get(provider).map_or(0, |semaphore| semaphore.average_call_us);
-        let calls_within = |window: Duration| {
-            let total_slot_time_us = u64::from(concurrency) * u64::try_from(window.as_micros()).unwrap_or(0);
-            // No average exists until the provider has answered once.
-            u16::try_from(total_slot_time_us.checked_div(average_us).unwrap_or(0)).unwrap_or(u16::MAX).min(MAX_PREFETCH)
-        };
-        (concurrency.saturating_add(calls_within(PREFETCH_WINDOW).max(1)), calls_within(ACCEPT_WINDOW))
+    /// Returns the provider's average call duration, or zero if no call has finished.
+    pub(super) fn average_duration(&self, provider: &str) -> Duration {
+        Duration::from_micros(self.lock().get(provider).map_or(0, |semaphore| semaphore.average_call_us))
     }
 }
 
@@ -284,17 +291,26 @@ mod tests {
         assert_eq!(reacquired_slots.len(), 3);
     }
 
-    #[test]
-    fn prefetch_matches_the_calls_that_finish_soon() {
+    #[tokio::test]
+    async fn grouped_slots_are_granted_together_and_the_last_holder_knows() {
         let limiter = CallLimiter::default();
-        assert_eq!(limiter.claim_and_accept_limits("main", 8), (9, 0));
-        for (call_us, expected) in
-            [(200, (264, 256)), (500, (168, 256)), (20_000, (12, 16)), (100_000, (9, 3)), (5_000_000, (9, 0))]
-        {
-            let limiter = CallLimiter::default();
-            limiter.lock().entry("main".into()).or_default();
-            limiter.record_duration("main", Duration::from_micros(call_us));
-            assert_eq!(limiter.claim_and_accept_limits("main", 8), expected, "{call_us} µs");
+        let low_lane = lane(Priority::Low);
+        let acquire = || Box::pin(limiter.acquire(&low_lane, SlotLimit::Grouped { count: 8, group_size: 3 }));
+        let mut slots = futures::future::join_all((0..4).map(|_| acquire())).await;
+        assert!(slots.iter_mut().all(|slot| !slot.is_in_group() && slot.leave_group()));
+        let mut waiters = Vec::from_iter((0..4).map(|_| acquire()));
+        for _ in 0..3 {
+            for waiter in &mut waiters {
+                assert!(futures::poll!(waiter).is_pending());
+            }
+            slots.pop();
         }
+        let mut last_waiter = waiters.pop().unwrap();
+        let mut group = futures::future::join_all(waiters).await;
+        assert_eq!(Vec::from_iter(group.iter_mut().map(CallSlot::leave_group)), [false, false, true]);
+        assert!(futures::poll!(&mut last_waiter).is_pending());
+        // The end of a queue does not wait for a whole group of slots.
+        slots.pop();
+        assert!(last_waiter.await.is_in_group());
     }
 }

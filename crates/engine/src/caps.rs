@@ -16,7 +16,7 @@ use belfry_domain::caps::{
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, DeliveryEvent, Key, Notification, Outcome, Reason, ReasonCode};
 
-use crate::batcher::{BatchItemResult, BatchLoop, Batcher};
+use crate::batcher::{BatchItemResult, BatchLoop, Batcher, Urgency};
 use crate::permits::SettleGuard;
 use crate::settle::{ClaimedDelivery, NoCall, SharedState};
 use crate::{EngineDeps, EngineState};
@@ -61,15 +61,23 @@ pub(super) struct CapLoops {
 impl CapWriter {
     pub(super) fn new(deps: &EngineDeps) -> (Self, CapLoops) {
         let store = deps.caps.clone();
-        let (reserve, reserve_loop) = Batcher::new(deps, "take", move |batch| {
-            let store = store.clone();
-            async move { store.reserve_caps(batch).await }
-        });
+        let (reserve, reserve_loop) = Batcher::new(
+            deps,
+            |_| "take",
+            move |batch| {
+                let store = store.clone();
+                async move { store.reserve_caps(batch).await }
+            },
+        );
         let store = deps.caps.clone();
-        let (finalize, finalize_loop) = Batcher::new(deps, "end_takes", move |batch: Vec<PendingReservationEnd>| {
-            let store = store.clone();
-            async move { store.end_reservations(batch.into_iter().map(|pending| pending.request).collect()).await }
-        });
+        let (finalize, finalize_loop) = Batcher::new(
+            deps,
+            |_| "end_takes",
+            move |batch: Vec<PendingReservationEnd>| {
+                let store = store.clone();
+                async move { store.end_reservations(batch.into_iter().map(|pending| pending.request).collect()).await }
+            },
+        );
         (Self { reserve, finalize }, CapLoops { reserve: reserve_loop, finalize: finalize_loop })
     }
 }
@@ -138,7 +146,7 @@ impl<'a> CapReservations<'a> {
             max_duration: MAX_RESERVATION_DURATION,
         };
         // Urgent, because the provider is waiting for this call.
-        let result = engine.cap_writer.reserve.write(request, true).await.ok_or(NoCall::NothingToSettle)?;
+        let result = engine.cap_writer.reserve.write(request, Urgency::Now).await.ok_or(NoCall::NothingToSettle)?;
         let (index, cap_full, store_now) = match result {
             ReserveResult::Reserved => return Ok(Some(reservations)),
             ReserveResult::Full { index, full: cap_full, now } => (index, cap_full, now),
@@ -203,6 +211,10 @@ async fn release_abandoned_reservations(engine: &EngineState, delivery: &Deliver
             outcome: ReservationOutcome::Released,
         };
         let settle_guard = Arc::new(engine.permits.begin_settle());
-        engine.cap_writer.finalize.write(PendingReservationEnd { request, _settle_guard: settle_guard }, true).await;
+        engine
+            .cap_writer
+            .finalize
+            .write(PendingReservationEnd { request, _settle_guard: settle_guard }, Urgency::Now)
+            .await;
     }
 }

@@ -16,6 +16,7 @@ use futures::future::OptionFuture;
 
 use crate::batcher::BATCH_LINGER;
 use crate::health::CallAllowance;
+use crate::pages::ClaimLimits;
 use crate::settle::SharedState;
 use crate::{IsolatedAttemptGuard, attempt, consent, pauses, provider_lanes};
 
@@ -116,13 +117,12 @@ fn claimable_lanes(engine: &SharedState) -> ClaimableLanes {
     for (provider_name, provider) in &policy.providers {
         let allowance = engine.rate_limiter.allowance(provider_name, provider.pace.as_ref(), now);
         recheck_at = allowance.recheck_at.map_or(recheck_at, |rate_recheck_at| recheck_at.min(rate_recheck_at));
-        let concurrency = match engine.health.allowance(provider_name, now) {
-            CallAllowance::Unlimited => engine.call_slots.claim_limit(provider_name, provider.concurrency),
-            CallAllowance::AtMost(limit) => {
-                engine.call_slots.claim_limit(provider_name, provider.concurrency).min(limit)
-            }
+        let limits = engine.claim_limits(provider_name, provider.concurrency);
+        let limits = match engine.health.allowance(provider_name, now) {
+            CallAllowance::Unlimited => limits,
+            CallAllowance::AtMost(limit) => ClaimLimits::fixed(limits.turns.min(limit)),
             CallAllowance::Trial | CallAllowance::Blocked { .. } if engine.has_healthy_peer(&policy, provider_name) => {
-                provider.concurrency.saturating_add(REROUTE_CONCURRENCY)
+                ClaimLimits::fixed(provider.concurrency.saturating_add(REROUTE_CONCURRENCY))
             }
             CallAllowance::Trial => {
                 let is_busy = provider_lanes(provider_name).any(|lane| engine.permits.held_in_lane(&lane) > 0);
@@ -140,7 +140,7 @@ fn claimable_lanes(engine: &SharedState) -> ClaimableLanes {
             }
         };
         for lane in provider_lanes(provider_name) {
-            let claim_limit = engine.permits.available(&lane, concurrency).min(allowance.for_priority(lane.priority));
+            let claim_limit = engine.permits.next_page_size(&lane, limits).min(allowance.for_priority(lane.priority));
             lanes.push((lane, claim_limit.min(u16::try_from(MAX_BATCH_ITEMS).unwrap_or(u16::MAX))));
         }
     }
@@ -214,7 +214,8 @@ async fn claim_and_start(
     if !is_isolated {
         record_backlogs(engine, lanes, &claims);
     }
-    let consent_lookup = consent::load_for_claims(engine, claims.iter(), consent::Claimed::AfterWaiting);
+    let claimed_when = consent::Claimed::AfterWaiting;
+    let consent_lookup = consent::load_for_claims(engine, claims.iter(), claimed_when);
     for claim in claims {
         let lease_guard = engine.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
         let permit = engine.permits.acquire(&claim.delivery.lane);
@@ -224,7 +225,7 @@ async fn claim_and_start(
             IsolatedAttemptGuard(engine.clone())
         });
         let consent = consent_lookup.clone();
-        let task = attempt::Task { claim: Box::new(claim), consent, lease_guard, permit, rate_permit };
+        let task = attempt::Task { claim: Box::new(claim), claimed_when, consent, lease_guard, permit, rate_permit };
         attempt::spawn(engine, task, isolated_guard);
     }
     let now = engine.deps.clock.now();

@@ -8,6 +8,7 @@ mod batcher;
 mod calls;
 mod caps;
 mod claim_durability;
+mod claim_writes;
 mod claimer;
 mod collapse;
 mod consent;
@@ -21,6 +22,7 @@ mod expiry;
 mod failover;
 mod health;
 mod leases;
+mod pages;
 mod pauses;
 mod permits;
 mod provider_lookup;
@@ -35,6 +37,7 @@ mod resume;
 mod sender_stop;
 mod services;
 mod settle;
+mod stop_checks;
 mod suppressions;
 mod sweeper;
 mod token_restore;
@@ -152,15 +155,18 @@ pub(crate) struct EngineState {
     unanswered_offers: unanswered_offers::UnansweredOffers,
     rate_limiter: rate_limiter::SendRateLimiter,
     call_slots: calls::CallLimiter,
-    /// Limits how many attempts may be writing their at-most-once mark or cap reservations before their call.
-    pre_call_slots: calls::CallLimiter,
+    /// The [turns](pages) of attempts that write an at-most-once mark or cap reservations before their call.
+    write_turns: calls::CallLimiter,
+    /// The turns of the other attempts.
+    turns: calls::CallLimiter,
+    stop_checker: stop_checks::StopChecker,
     health: health::ProviderHealthTracker,
     refusals: refusals::RefusalTracker,
     failover: failover::FailoverState,
     services: services::ServiceLimiter,
     tokens: tokens::TokenTracker,
     bounces: suppressions::BounceTracker,
-    settler: settle::Settler,
+    claim_writer: claim_writes::ClaimWriter,
     cap_writer: caps::CapWriter,
     /// When true, no new claims are made.
     draining: watch::Sender<bool>,
@@ -203,7 +209,8 @@ impl Engine {
         receipts: mpsc::Receiver<Receipt>,
         findings: Arc<Findings>,
     ) -> Self {
-        let (settler, settle_loops) = settle::Settler::new(&deps);
+        let (claim_writer, write_loops) = claim_writes::ClaimWriter::new(&deps);
+        let (stop_checker, stop_check_loop) = stop_checks::new_checker(&deps);
         let (cap_writer, cap_loops) = caps::CapWriter::new(&deps);
         let worker_name = roles.work.then_some(settings.worker_name.as_str());
         let accept_offers = accept_offers::AcceptOffers::new(worker_name, deps.rng.next_u64());
@@ -216,14 +223,16 @@ impl Engine {
             unanswered_offers: unanswered_offers::UnansweredOffers::default(),
             rate_limiter: rate_limiter::SendRateLimiter::default(),
             call_slots: calls::CallLimiter::default(),
-            pre_call_slots: calls::CallLimiter::default(),
+            write_turns: calls::CallLimiter::default(),
+            turns: calls::CallLimiter::default(),
+            stop_checker,
             health: health::ProviderHealthTracker::default(),
             refusals: refusals::RefusalTracker::new(deps.telemetry.clone()),
             failover: failover::FailoverState::default(),
             services: services::ServiceLimiter::default(),
             tokens: tokens::TokenTracker::default(),
             bounces: suppressions::BounceTracker::default(),
-            settler,
+            claim_writer,
             cap_writer,
             draining: watch::channel(false).0,
             abort_calls: watch::channel(false).0,
@@ -239,7 +248,9 @@ impl Engine {
         // Runs on every node, because every node's API can list the pauses.
         state.spawn_supervised("pauses", pauses::run);
         if roles.work {
-            state.start_worker_tasks(settle_loops, receipts);
+            write_loops.start(&state.supervisor);
+            state.supervisor.spawn("stop checks", stop_check_loop, batcher::BatchLoop::run);
+            state.start_worker_tasks(receipts);
             cap_loops.start(&state);
         }
         if roles.sweep {
@@ -333,9 +344,7 @@ impl Engine {
 }
 
 impl EngineState {
-    fn start_worker_tasks(self: &Arc<Self>, loops: settle::SettlerLoops, receipts: mpsc::Receiver<Receipt>) {
-        self.supervisor.spawn("settle batches", loops.settles, batcher::BatchLoop::run);
-        self.supervisor.spawn("spend batches", loops.attempt_marks, batcher::BatchLoop::run);
+    fn start_worker_tasks(self: &Arc<Self>, receipts: mpsc::Receiver<Receipt>) {
         self.spawn_supervised("pacer", rate_limiter::run);
         self.spawn_supervised("claimer", claimer::run);
         self.spawn_supervised("accepted claims", accept_offers::start_attempts);

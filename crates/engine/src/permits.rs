@@ -12,6 +12,8 @@ use belfry_domain::{Lane, Priority};
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 
+use crate::pages::ClaimLimits;
+
 /// Claiming stops when this many outcomes are waiting to be written.
 const MAX_PENDING_SETTLES: usize = 512;
 
@@ -96,6 +98,13 @@ pub(super) struct ClaimPermit {
     state: Arc<PermitState>,
 }
 
+impl ClaimPermit {
+    /// Whether more deliveries may be due in its lane than the claimer could take.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.provider.has_backlog[self.priority as usize].load(Ordering::SeqCst)
+    }
+}
+
 impl Drop for ClaimPermit {
     fn drop(&mut self) {
         let previous_count = self.provider.counter(self.pool, self.priority).fetch_sub(1, Ordering::SeqCst);
@@ -153,6 +162,16 @@ impl Permits {
     /// Returns how many more claims the claimer may hold in a lane.
     pub(super) fn available(&self, lane: &Lane, concurrency: u16) -> u16 {
         self.provider(&lane.provider).available(Pool::Claimer, lane.priority, concurrency)
+    }
+
+    /// Returns the size of the lane's next page, or zero while enough of the last one is left. The pages of lower
+    /// priorities do not count as left, because this lane's claims overtake them.
+    pub(super) fn next_page_size(&self, lane: &Lane, limits: ClaimLimits) -> u16 {
+        let permits = self.provider(&lane.provider);
+        let in_use = |level| permits.counter(Pool::Claimer, level).load(Ordering::SeqCst);
+        let in_use_ahead = |level| if level > lane.priority { 0 } else { in_use(level) };
+        let needs_page = available_permits(lane.priority, limits.refill_below, in_use_ahead) > 0;
+        if needs_page { available_permits(lane.priority, limits.max_claims, in_use) } else { 0 }
     }
 
     pub(super) fn set_backlog(&self, lane: &Lane, has_backlog: bool) {

@@ -14,41 +14,8 @@ use belfry_domain::step::{StepError, StepTelemetry, step};
 use belfry_domain::timeline::{ClaimRef, EntryPoint};
 use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, Outcome, Priority};
 
-use crate::batcher::{BatchItemResult, BatchLoop, Batcher};
-use crate::{EngineDeps, EngineState};
-
-pub(super) struct Settler {
-    settles: Batcher<SettleRequest, WriteResult>,
-    attempt_marks: Batcher<MarkAttemptedRequest, WriteResult>,
-}
-
-/// The background loops that a [`Settler`] needs.
-pub(super) struct SettlerLoops {
-    pub settles: Arc<BatchLoop<SettleRequest, WriteResult>>,
-    pub attempt_marks: Arc<BatchLoop<MarkAttemptedRequest, WriteResult>>,
-}
-
-impl Settler {
-    pub(super) fn new(deps: &EngineDeps) -> (Self, SettlerLoops) {
-        let store = deps.deliveries.clone();
-        let (settles, settle_loop) = Batcher::new(deps, "settle", move |batch| {
-            let store = store.clone();
-            async move { store.settle(batch).await }
-        });
-        let store = deps.deliveries.clone();
-        let (attempt_marks, mark_loop) = Batcher::new(deps, "spend", move |batch| {
-            let store = store.clone();
-            async move { store.mark_attempted(batch).await }
-        });
-        (Self { settles, attempt_marks }, SettlerLoops { settles: settle_loop, attempt_marks: mark_loop })
-    }
-}
-
-impl BatchItemResult for WriteResult {
-    fn is_unavailable(&self) -> bool {
-        matches!(self, Self::Unavailable)
-    }
-}
+use crate::EngineState;
+use crate::batcher::Urgency;
 
 /// A delivery claimed by this worker, with the context needed to compute its transitions.
 #[derive(Clone)]
@@ -58,6 +25,8 @@ pub(super) struct ClaimedDelivery<'a> {
     pub token: ClaimToken,
     pub class: &'a Class,
     pub provider: Option<&'a ConfiguredProvider>,
+    /// Whether the attempt is over, and more deliveries are due in its lane. Its result may then wait for theirs.
+    pub is_part_of_backlog: bool,
 }
 
 /// This worker's current copy of a delivery. Not a `Cow`, which would make every future that takes it reserve space for
@@ -103,10 +72,13 @@ impl From<DeliveryEvent> for NoCall {
 
 impl EngineState {
     /// Durably marks an at-most-once delivery as attempted. The call may be made only if this succeeds.
-    pub(super) async fn mark_attempted(&self, claimed: &mut ClaimedDelivery<'_>) -> Result<(), NoCall> {
+    pub(super) async fn mark_attempted(
+        &self,
+        claimed: &mut ClaimedDelivery<'_>,
+        urgency: Urgency,
+    ) -> Result<(), NoCall> {
         let request = MarkAttemptedRequest { id: claimed.delivery.id, token: claimed.token, rev: claimed.delivery.rev };
-        // Urgent, because the provider is waiting for this call.
-        match self.settler.attempt_marks.write(request, true).await {
+        match self.claim_writer.mark(request, urgency).await {
             Some(WriteResult::Done) => {
                 claimed
                     .delivery
@@ -154,7 +126,11 @@ impl EngineState {
     /// Writes the transition that `event` causes, and returns the new record. Returns `None` if there is no transition
     /// or the claim is lost. If the fence rejects the write, the call's outcome is still recorded, as a stale outcome.
     pub(super) async fn settle(&self, mut claimed: ClaimedDelivery<'_>, event: DeliveryEvent) -> Option<Arc<Delivery>> {
-        let is_urgent = claimed.delivery.lane.priority == Priority::High;
+        let urgency = match claimed.delivery.lane.priority {
+            Priority::High => Urgency::Now,
+            Priority::Normal | Priority::Low if claimed.is_part_of_backlog => Urgency::Backlog,
+            Priority::Normal | Priority::Low => Urgency::Soon,
+        };
         loop {
             let mut context = self.step_context(claimed.provider);
             if let Some(notification) = claimed.notification {
@@ -166,7 +142,7 @@ impl EngineState {
             if matches!(event, DeliveryEvent::AddressChanged(_)) {
                 request.readdressed_for = claimed.notification.map(Owner::from_notification).map(Box::new);
             }
-            match self.settler.settles.write(request.clone(), is_urgent).await {
+            match self.claim_writer.settle(request.clone(), claimed.class, urgency).await {
                 Some(WriteResult::Done) => {
                     self.deps.telemetry.count_stages(&request.next, progress, claimed.notification);
                     self.emit_transition_events(&request.next, transition.telemetry);

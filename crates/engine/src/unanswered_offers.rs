@@ -122,6 +122,7 @@ async fn release(engine: &EngineState, delivery: &Delivery, nonce: u64) {
             token: ClaimToken { fence, nonce },
             class: &class,
             provider: None,
+            is_part_of_backlog: false,
         };
         engine.settle(claimed, DeliveryEvent::Released).await;
     }

@@ -25,7 +25,7 @@ const WORKERS: &str = "accepted claims,address index,alerts,archiver,claimer,con
     history mark,history mirror,history mirror fill,history monitor,history mover,inbox announcements,inbox poll,inboxes,\
     mailboxes,opt-outs,pacer,pauses,probe,provider overrides,provider templates,publisher,receipts,recent renders,\
     reconciler,redis accepts,redis heartbeat,redis installation check,redis shard check,redrives,renewer,resume,sandbox,\
-    schedules,sender refusals,settings,settle batches,sinks,sparing,spend batches,sweeper,take batches,\
+    schedules,sender refusals,settings,settle batches,sinks,sparing,spend batches,stop checks,sweeper,take batches,\
     unanswered offers,walker,workflow fetches,workflow recovery,workflow wakes,workflows";
 
 fn config_with_every_worker(redis: &RedisServer, postgres: &PostgresServer) -> String {

@@ -11,8 +11,9 @@ use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{Delivery, DeliveryEvent};
 
 use super::Attempt;
-use crate::calls::{CallSlot, SlotLimit};
-use crate::consent::{BatchConsent, ConsentLookup};
+use super::turn::Turn;
+use crate::calls::CallSlot;
+use crate::consent::{BatchConsent, Claimed, ConsentLookup};
 use crate::deferrals::STORE_RETRY_DELAY;
 use crate::health::{CallAllowance, OPEN_CIRCUIT_RETRY_DELAY};
 use crate::{claim_durability, collapse, digests, removals, unknown_outcomes};
@@ -21,10 +22,9 @@ use crate::{claim_durability, collapse, digests, removals, unknown_outcomes};
 pub(super) struct Admitted {
     pub consents: Arc<BatchConsent>,
     pub admitted_at: MonotonicTime,
-    /// A call slot or, for at-most-once and capped deliveries, a pre-call slot, so that the provider is not idle during
-    /// the store write. There are as many pre-call slots as call slots, which bounds how many deliveries a crash can
-    /// leave marked as attempted without a call.
-    pub slot: CallSlot,
+    /// An attempt that writes before its call takes this only afterwards, so that the provider is not idle meanwhile.
+    pub call_slot: Option<CallSlot>,
+    pub turn: Turn,
     /// Held if the call is the trial of an open circuit.
     _trial_slot: Option<CallSlot>,
 }
@@ -33,9 +33,10 @@ impl Admitted {
     pub async fn new(
         attempt: &Attempt<'_>,
         delivery: &Delivery,
+        claimed_when: Claimed,
         consent: ConsentLookup,
     ) -> Result<Self, DeliveryEvent> {
-        let &Attempt { engine, claim, class, provider, .. } = attempt;
+        let &Attempt { engine, claim, class, .. } = attempt;
         attempt.require_provider_in(&attempt.peers)?;
         // Both waits come before the call slot is taken, so that the provider is not idle during them.
         if claim.awaits_durability
@@ -49,8 +50,8 @@ impl Admitted {
             attempt.lane_has_peers && delivery.pending_digest().is_none() && attempt.is_admitted(delivery, &consents);
         let trial_slot = if may_fail_over { attempt.failover(delivery, &consents).check_before_call()? } else { None };
 
-        let slots = if attempt.writes_before_call() { &engine.pre_call_slots } else { &engine.call_slots };
-        let slot = slots.acquire(&delivery.lane, SlotLimit::Shared(provider.concurrency)).await;
+        let turn = Turn::wait(attempt, claimed_when).await?;
+        let call_slot = if attempt.writes_before_call() { None } else { Some(attempt.acquire_call_slot().await) };
         if *engine.abort_calls.borrow() {
             // Shutdown aborted all calls before this attempt got a slot.
             return Err(DeliveryEvent::Released);
@@ -77,7 +78,7 @@ impl Admitted {
             Box::pin(collapse::check_newer_versions(engine, claim, delivery)).await?;
         }
         check_removals(attempt, &consents).await?;
-        Ok(Self { consents, admitted_at, slot, _trial_slot: trial_slot })
+        Ok(Self { consents, admitted_at, call_slot, turn, _trial_slot: trial_slot })
     }
 }
 

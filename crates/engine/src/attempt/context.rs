@@ -17,6 +17,7 @@ use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Lane};
 
 use crate::EngineState;
+use crate::calls::{CallSlot, SlotLimit};
 use crate::consent::BatchConsent;
 use crate::failover::Failover;
 use crate::leases::HeldLease;
@@ -82,6 +83,10 @@ impl<'a> Attempt<'a> {
     /// Whether a store write precedes the call: the at-most-once mark or cap reservations.
     pub fn writes_before_call(&self) -> bool {
         self.class.is_at_most_once() || self.caps.is_some()
+    }
+
+    pub async fn acquire_call_slot(&self) -> CallSlot {
+        self.engine.call_slots.acquire(&self.claim.delivery.lane, SlotLimit::Shared(self.provider.concurrency)).await
     }
 
     pub fn subject(&self, delivery: &'a Delivery) -> CallSubject<'a> {

@@ -2,8 +2,8 @@
 //!
 //! | Class | Order | After a crash during the call |
 //! |---|---|---|
-//! | At least once (`SendThenRecord`) | admit, prepare, check again, call, settle | Sent again |
-//! | At most once (`RecordThenSend`) | admit, prepare, **mark as attempted**, check again, call, settle | Never sent again |
+//! | At least once (`SendThenRecord`) | wait for its turn, admit, prepare, check again, call, settle | Sent again |
+//! | At most once (`RecordThenSend`) | wait for its turn, admit, prepare, **mark as attempted**, check again, call, settle | Never sent again |
 //!
 //! Each stage is a type that holds its slots and reservations until it is dropped: [`Admitted`] (the message may be
 //! sent now), [`Prepared`] (it is rendered and addressed) and [`Called`]. An error is what to do instead of calling.
@@ -17,6 +17,7 @@ mod context;
 mod pre_send_check;
 mod prepared;
 mod task;
+mod turn;
 
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::{DeliveryEvent, SendOrder};
@@ -26,13 +27,13 @@ use self::called::Called;
 use self::context::Attempt;
 use self::prepared::Prepared;
 pub(super) use self::task::{Task, class_for_provider, spawn};
-use crate::consent::ConsentLookup;
+use crate::consent::{Claimed, ConsentLookup};
 use crate::rate_limiter::RatePermit;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, NoCall, SharedState};
 use crate::unwanted;
 
 /// Sends the claim's message if it may be sent, and records the result. The lease is renewed until then.
-async fn run(engine: SharedState, Task { claim, consent, lease_guard, permit, rate_permit }: Task) {
+async fn run(engine: SharedState, Task { claim, claimed_when, consent, lease_guard, permit, rate_permit }: Task) {
     let trace = engine.deps.telemetry.tracer().map(|tracer| (tracer, engine.deps.clock.now()));
     let policy = engine.policy();
     let provider = policy.providers.get(&claim.delivery.lane.provider);
@@ -43,10 +44,11 @@ async fn run(engine: SharedState, Task { claim, consent, lease_guard, permit, ra
         token: claim.token,
         class: &class,
         provider,
+        is_part_of_backlog: false,
     };
 
     let result = match Attempt::new(&engine, &policy, &claim, &class, &lease_guard.lease).await {
-        Ok(attempt) => send(&attempt, &mut claimed, consent, rate_permit).await,
+        Ok(attempt) => send(&attempt, &mut claimed, claimed_when, consent, rate_permit).await,
         Err(event) => Err(NoCall::Settle(event)),
     };
     let event = match result {
@@ -63,6 +65,7 @@ async fn run(engine: SharedState, Task { claim, consent, lease_guard, permit, ra
 
     // Release the permit so that the provider can take the next call while this result is written.
     let settle_guard = engine.permits.begin_settle();
+    claimed.is_part_of_backlog = permit.has_backlog();
     drop(permit);
     let settled_delivery = match event {
         Some(event) => task::record_result(&engine, &claim, claimed, event).await,
@@ -76,14 +79,17 @@ async fn run(engine: SharedState, Task { claim, consent, lease_guard, permit, ra
 async fn send(
     attempt: &Attempt<'_>,
     claimed: &mut ClaimedDelivery<'_>,
+    claimed_when: Claimed,
     consent: ConsentLookup,
     rate_permit: Option<RatePermit>,
 ) -> Result<DeliveryEvent, NoCall> {
-    let admitted = Admitted::new(attempt, &claimed.delivery, consent).await?;
+    let admitted = Admitted::new(attempt, &claimed.delivery, claimed_when, consent).await?;
     Box::pin(async move {
         let mut prepared = Prepared::new(attempt, admitted, claimed).await?;
         match attempt.class.send_order {
-            SendOrder::RecordThenSend => attempt.engine.mark_attempted(claimed).await?,
+            SendOrder::RecordThenSend => {
+                attempt.engine.mark_attempted(claimed, prepared.admitted.turn.urgency()).await?
+            }
             SendOrder::SendThenRecord => {}
         }
         // If this check stops the call, settling its event also clears the mark.

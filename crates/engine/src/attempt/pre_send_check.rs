@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::pause_cache::{PauseCache, PauseSnapshot};
-use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::LeaseGate;
 use belfry_domain::delivery::DeferReason;
@@ -13,10 +12,10 @@ use belfry_domain::quiet_hours::QuietHours;
 use belfry_domain::{Delivery, DeliveryEvent, UnixMs};
 
 use super::{Attempt, Prepared};
-use crate::calls::SlotLimit;
 use crate::endpoints::EndpointLookup;
 use crate::leases::HeldLease;
 use crate::rate_limiter::RatePermit;
+use crate::stop_checks::{self, StopCheck};
 use crate::{collapse, destinations};
 
 /// An attempt that has waited this long since admission checks in the store whether a stop was requested in the
@@ -50,7 +49,7 @@ impl LeaseGate for SendGate {
 }
 
 impl Prepared<'_> {
-    /// Takes the call slot if the attempt has only a pre-call slot, and decides whether the call may start now.
+    /// Takes the call slot if the attempt has none yet, and decides whether the call may start now.
     ///
     /// # Errors
     /// The event to settle instead. Usually the claim is just released; the next claim finds and records the reason.
@@ -60,9 +59,8 @@ impl Prepared<'_> {
         rate_permit: Option<RatePermit>,
     ) -> Result<(), DeliveryEvent> {
         let &Attempt { engine, claim, provider, .. } = self.attempt;
-        if self.attempt.writes_before_call() {
-            self.admitted.slot =
-                engine.call_slots.acquire(&delivery.lane, SlotLimit::Shared(provider.concurrency)).await;
+        if self.admitted.call_slot.is_none() {
+            self.admitted.call_slot = Some(self.attempt.acquire_call_slot().await);
         }
         if destinations::is_outdated(engine, claim, delivery, self.admitted.admitted_at).await {
             return Err(DeliveryEvent::Released);
@@ -88,9 +86,7 @@ impl Prepared<'_> {
             && (time_since_admission < STOP_CHECK_THRESHOLD || !self.is_stop_requested(delivery).await && is_admitted())
     }
 
-    /// Whether an operator, a newer version of the message or a receipt for an earlier call has stopped the delivery. If
-    /// the store does not respond, the state read with the claim applies. A change that only a newer release can read may
-    /// be a stop.
+    /// Whether an operator, a newer version of the message or a receipt for an earlier call has stopped the delivery.
     async fn is_stop_requested(&self, delivery: &Delivery) -> bool {
         let &Attempt { engine, claim, .. } = self.attempt;
         if collapse::has_version(claim)
@@ -101,11 +97,7 @@ impl Prepared<'_> {
         {
             return true;
         }
-        let deliveries = engine.deps.deliveries.load(vec![delivery.id]).await;
-        matches!(deliveries, Err(StoreError::Newer(_)))
-            || deliveries.is_ok_and(|deliveries| {
-                deliveries.iter().any(|stored| stored.stop_request.is_some() || stored.is_reported_accepted())
-            })
+        stop_checks::check(&*engine.deps.deliveries, &[delivery.id]).await == [StopCheck::Stopped]
     }
 
     /// Creates the [`SendGate`] for the delivery's call.
@@ -138,6 +130,7 @@ mod tests {
 
     use super::*;
     use crate::leases::LeaseTable;
+    use belfry_core::ports::StoreError;
     use belfry_core::ports::clock::MonotonicTime;
     use belfry_core::ports::deliveries::ClaimToken;
     use belfry_core::ports::due::{DueIndex, DueQuery};

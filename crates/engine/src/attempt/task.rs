@@ -10,7 +10,7 @@ use belfry_core::ports::deliveries::{Claim, Owner};
 use belfry_domain::{Class, Delivery, DeliveryEvent, SendOrder};
 use futures::FutureExt;
 
-use crate::consent::ConsentLookup;
+use crate::consent::{Claimed, ConsentLookup};
 use crate::leases::LeaseGuard;
 use crate::permits::ClaimPermit;
 use crate::rate_limiter::RatePermit;
@@ -20,6 +20,7 @@ use crate::{EngineState, IsolatedAttemptGuard, suppressions};
 /// A claim, with what this node has reserved for it.
 pub(crate) struct Task {
     pub claim: Box<Claim>,
+    pub claimed_when: Claimed,
     pub consent: ConsentLookup,
     pub lease_guard: LeaseGuard,
     /// One of the lane's limited number of claims.
