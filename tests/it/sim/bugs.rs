@@ -122,6 +122,14 @@ pub enum Bug {
     FallbackIgnored,
     /// Reports a held message as expired although its recipient was blocked.
     BlockIgnoredAtExpiry,
+    /// Marks a whole page as attempted when it is claimed.
+    PageMarkedAtClaim,
+    /// Takes a page's claim as proof for all its marks, although its lease may have ended.
+    MarkWithoutFence,
+    /// Does not notice that a delivery was cancelled while it waited in its page.
+    CancellationUnseenInPage,
+    /// Keeps a page, with the consent that was read for it, however long it waits.
+    PageNeverReleased,
 }
 
 impl Bug {

@@ -50,6 +50,9 @@ struct ExecutorState {
     down_nodes: BTreeSet<NodeId>,
     crash_times: Vec<(NodeId, MonotonicTime)>,
     sorts_ready_tasks: bool,
+    suspended_until: BTreeMap<NodeId, MonotonicTime>,
+    /// How far a node's monotonic clock is behind, because it stood still during a suspension.
+    clock_lags: BTreeMap<NodeId, Duration>,
 }
 
 /// Handle to the executor, shared by everything in a run.
@@ -73,6 +76,8 @@ impl Sim {
             down_nodes: BTreeSet::new(),
             crash_times: Vec::new(),
             sorts_ready_tasks: false,
+            suspended_until: BTreeMap::new(),
+            clock_lags: BTreeMap::new(),
         };
         Self {
             state: Arc::new(Mutex::new(state)),
@@ -124,6 +129,20 @@ impl Sim {
         self.state.lock().unwrap().crash_before_poll.insert(node, poll_number);
     }
 
+    /// Polls no task of `node` for `duration`. With `stops_clock`, the node cannot tell, as in a paused virtual machine.
+    pub fn suspend(&self, node: NodeId, duration: Duration, stops_clock: bool) {
+        let mut state = self.state.lock().unwrap();
+        let until = state.now + duration;
+        state.suspended_until.insert(node, until);
+        if stops_clock {
+            *state.clock_lags.entry(node).or_default() += duration;
+        }
+    }
+
+    pub fn clock_lag(&self, node: NodeId) -> Duration {
+        self.state.lock().unwrap().clock_lags.get(&node).copied().unwrap_or_default()
+    }
+
     /// Returns the nodes that crashed since the last call.
     pub fn take_crashed(&self) -> Vec<NodeId> {
         std::mem::take(&mut self.state.lock().unwrap().crashed_nodes)
@@ -172,11 +191,14 @@ impl Sim {
             let id = ready_task_ids.swap_remove(index);
             let Some((node, task)) = tasks.get_mut(&id) else { continue };
             let node = *node;
+            let waker = Waker::from(Arc::new(TaskWaker { task_id: id, wake_queue: self.wake_queue.clone() }));
+            if self.postpone_if_suspended(node, &waker) {
+                continue;
+            }
             if self.count_poll_and_check_crash(node) {
                 self.crash(node, &mut tasks);
                 continue;
             }
-            let waker = Waker::from(Arc::new(TaskWaker { task_id: id, wake_queue: self.wake_queue.clone() }));
             if task.as_mut().poll(&mut Context::from_waker(&waker)).is_ready() {
                 tasks.remove(&id);
             }
@@ -197,6 +219,14 @@ impl Sim {
         if self.state.lock().unwrap().sorts_ready_tasks {
             ready_task_ids.sort_unstable();
         }
+    }
+
+    fn postpone_if_suspended(&self, node: NodeId, waker: &Waker) -> bool {
+        let state = &mut *self.state.lock().unwrap();
+        let Some(until) = state.suspended_until.get(&node).filter(|until| **until > state.now) else { return false };
+        state.next_task_or_timer_id += 1;
+        state.timers.insert((*until, state.next_task_or_timer_id), waker.clone());
+        true
     }
 
     /// Counts the poll, and returns whether the node must crash instead of being polled.

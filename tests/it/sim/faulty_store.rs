@@ -229,6 +229,15 @@ impl DeliveryStore for FaultyStore {
                 None => self.inner.claim(request).await?,
             };
             self.record_reads(claim_batch.claims.iter().map(|claim| claim.delivery.id));
+            if self.bug == Some(Bug::PageMarkedAtClaim) {
+                let to_mark = |claim: &Claim| MarkAttemptedRequest {
+                    id: claim.delivery.id,
+                    token: claim.token,
+                    rev: claim.delivery.rev,
+                };
+                let at_most_once = claim_batch.claims.iter().filter(|claim| claim.delivery.class == "marketing");
+                self.inner.mark_attempted(at_most_once.map(to_mark).collect()).await?;
+            }
             let needs_confirmation = !matches!(world.observations().failover, Failover::Never);
             claim_batch.claims.iter_mut().for_each(|claim| claim.awaits_durability = needs_confirmation);
             if !claim_batch.claims.is_empty() {
@@ -265,7 +274,13 @@ impl DeliveryStore for FaultyStore {
         }
         let world = self.world.clone();
         self.with_faults(async {
-            let results = self.inner.mark_attempted(batch).await?;
+            let mut results = self.inner.mark_attempted(batch).await?;
+            if self.bug == Some(Bug::MarkWithoutFence) {
+                results
+                    .iter_mut()
+                    .filter(|result| **result == WriteResult::Stale)
+                    .for_each(|result| *result = WriteResult::Done);
+            }
             world.set_phase(Phase::MarkedAttempted);
             Ok(results)
         })
@@ -313,7 +328,11 @@ impl DeliveryStore for FaultyStore {
     }
 
     async fn load(&self, ids: Vec<DeliveryId>) -> Result<Vec<Delivery>, StoreError> {
-        self.with_faults(self.inner.load(ids)).await
+        let mut deliveries = self.with_faults(self.inner.load(ids)).await?;
+        if self.bug == Some(Bug::CancellationUnseenInPage) {
+            deliveries.iter_mut().for_each(|delivery| delivery.stop_request = None);
+        }
+        Ok(deliveries)
     }
 
     async fn list_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>, StoreError> {

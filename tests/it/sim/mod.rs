@@ -22,6 +22,7 @@ mod history;
 mod invariants;
 mod misses;
 mod outages;
+mod pages;
 mod pauses;
 mod provider;
 mod quiet_hours;

@@ -197,7 +197,8 @@ impl Provider for ScriptedProvider {
             self.record_received_message(outgoing);
             self.send_receipts(outgoing).await;
         }
-        sim.sleep(self.latency).await;
+        let extra_latency = self.world.observations().extra_latency;
+        sim.sleep(self.latency + extra_latency).await;
         let outcome = self.respond(was_delivered).await;
         self.world.set_phase(Phase::ResponseReceived);
         outcome

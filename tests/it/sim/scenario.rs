@@ -114,6 +114,11 @@ impl SimRun {
 
     /// Runs until every caller is acknowledged and every delivery has ended. Returns whether that state was reached.
     pub fn run_to_completion(&self) -> bool {
+        self.run_until(|| true)
+    }
+
+    /// Like [`Self::run_to_completion`], but continues until `condition` holds too.
+    pub fn run_until(&self, condition: impl Fn() -> bool) -> bool {
         self.start_all_nodes();
         for intent in self.plan.intents.clone() {
             self.world.sim.spawn(WORLD, Box::pin(run_caller(self.caller_context(), intent)));
@@ -141,7 +146,7 @@ impl SimRun {
         let mut idle_check_count = 0_u32;
         self.world.sim.run(deadline, || {
             idle_check_count += 1;
-            idle_check_count.is_multiple_of(20) && self.is_finished()
+            idle_check_count.is_multiple_of(20) && condition() && self.is_finished()
         })
     }
 
@@ -224,6 +229,10 @@ impl SimRun {
             workflows: self.workflows.clone(),
             history: self.history.clone(),
         }
+    }
+
+    pub async fn cancel(&self, id: NotificationId) {
+        cancel(&self.caller_context(), id).await;
     }
 
     fn caller_context(&self) -> CallerContext {

@@ -111,8 +111,10 @@ pub struct Observations {
     pub redis: Weak<SimRedis>,
     /// The deliveries that a provider has refused because their text contains `REFUSED_ONCE_MARKER`.
     pub refused_deliveries: BTreeSet<DeliveryId>,
+    /// Added to the time that providers take to respond.
+    pub extra_latency: Duration,
     pub ledger: Ledger,
-    /// The injected bug, for those that change telemetry.
+    /// The injected bug, for those that change telemetry or timers.
     pub bug: Option<Bug>,
 }
 
@@ -197,11 +199,19 @@ impl Clock for NodeRuntime {
     }
 
     fn monotonic(&self) -> MonotonicTime {
-        self.world.sim.now()
+        self.world.sim.now() - self.world.sim.clock_lag(self.node)
     }
 
-    async fn sleep_until(&self, until: MonotonicTime) {
-        self.world.sim.sleep_until(until).await;
+    async fn sleep_until(&self, mut until: MonotonicTime) {
+        // A claim's wait for its turn lasts one second from its request.
+        let is_about_a_second = (900..=1_000).contains(&until.saturating_sub(self.monotonic()).as_millis());
+        let has_bug = |observed: &Observations| observed.bug == Some(Bug::PageNeverReleased) && observed.call_count > 0;
+        if is_about_a_second && has_bug(&self.world.observations()) {
+            until += Duration::from_secs(10);
+        }
+        while self.monotonic() < until {
+            self.world.sim.sleep_until(until.saturating_add(self.world.sim.clock_lag(self.node))).await;
+        }
     }
 }
 

@@ -74,7 +74,7 @@ pub fn block_or_opt_out(run: &SimRun, people: impl IntoIterator<Item = String>) 
     }
 }
 
-async fn block(run: SimRun, person: RecipientRef, delay: Duration) {
+pub async fn block(run: SimRun, person: RecipientRef, delay: Duration) {
     run.world.sim.sleep(delay).await;
     let services = run.node_accept_path(WORLD).services();
     expect_ready(services.directory.preferences.block(&person, "key_1", "abuse"));
