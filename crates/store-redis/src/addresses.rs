@@ -14,6 +14,9 @@ use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 use crate::tokens::recipient_digest;
 
+/// On a single server, this many shards share a search. Redis serves nobody else during it.
+const MAX_SHARDS_PER_CALL: usize = 4;
+
 /// Builds a term's page from the members that all shards returned for it.
 fn to_page(mut members: Vec<Vec<u8>>) -> Result<HolderPage> {
     members.sort_unstable();
@@ -40,10 +43,14 @@ impl RedisStore {
         let after = after.and_then(decode_hex).unwrap_or_default();
         let mut args = vec![b"find".to_vec(), after, decimal_arg(MAX_RECIPIENT_PAGE_SIZE)];
         args.extend(terms.iter().map(|term| term.as_bytes().to_vec()));
-        let calls = (0..self.key_names.shard_count()).map(|shard| {
-            let list = self.key_names.recipients(shard, &hash_owner(owner));
-            self.run_addresses_script(vec![list], args.clone(), WaitFor::Executed)
-        });
+        let owner_hash = hash_owner(owner);
+        let lists = Vec::from_iter(
+            (0..self.key_names.shard_count()).map(|shard| self.key_names.recipients(shard, &owner_hash)),
+        );
+        let shards_per_call = if self.client.is_cluster() { 1 } else { MAX_SHARDS_PER_CALL };
+        let calls = lists
+            .chunks(shards_per_call)
+            .map(|lists| self.run_addresses_script(lists.to_vec(), args.clone(), WaitFor::Executed));
         let mut members_by_term: Vec<Vec<Vec<u8>>> = vec![Vec::new(); terms.len()];
         for reply in try_join_all(calls).await? {
             for (members, found) in members_by_term.iter_mut().zip(reply.split(Vec::is_empty)) {

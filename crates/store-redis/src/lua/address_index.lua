@@ -1,7 +1,10 @@
 -- The address index finds profiles by email address or phone number. Each shard has a sorted set whose members are the
 -- hash of an address's term and a recipient's digest. The hash is too short to identify an address.
 -- It has a name of the search index's family, which a copy by version 0.3 skips instead of refusing.
-local address_index = string.match(KEYS[1], '^.-}') .. ':x:0'
+local function address_index_of(key)
+  return string.match(key, '^.-}') .. ':x:0'
+end
+local address_index = address_index_of(KEYS[1])
 
 local function address_hash(address)
   local term = string.find(address, '[^ -~]') and '?' or string.lower(address)

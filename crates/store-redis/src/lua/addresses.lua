@@ -2,17 +2,20 @@
 local call = redis.call
 local verbs = {}
 
--- KEYS[1]: an owner's list. ARGV: the digest to continue after, the limit per term, the terms. Returns a member of that
--- list for each match, or only the digest if the recipient is not in it. An empty string ends each term's matches.
+-- KEYS: an owner's list in each shard to search. ARGV: the digest to continue after, the limit per term and shard, the
+-- terms. Returns a member of a list for each match, or only the digest if the recipient is not in it. An empty string
+-- ends each term's matches.
 function verbs.find()
-  local found = {}
+  local found, indexes = {}, {}
+  for shard, list in ipairs(KEYS) do indexes[shard] = address_index_of(list) end
   for at = 4, #ARGV do
     local hash = address_hash(ARGV[at])
-    local last = hash .. string.rep('\255', ${NAME_DIGEST_LEN})
-    local members = call('ZRANGEBYLEX', address_index, '(' .. hash .. ARGV[2], '[' .. last, 'LIMIT', 0, ARGV[3])
-    for _, member in ipairs(members) do
-      local digest = string.sub(member, #hash + 1)
-      found[#found + 1] = call('ZRANGEBYLEX', KEYS[1], '[' .. digest, '(' .. digest .. '\255')[1] or digest
+    local first, last = '(' .. hash .. ARGV[2], '[' .. hash .. string.rep('\255', ${NAME_DIGEST_LEN})
+    for shard, list in ipairs(KEYS) do
+      for _, member in ipairs(call('ZRANGEBYLEX', indexes[shard], first, last, 'LIMIT', 0, ARGV[3])) do
+        local digest = string.sub(member, #hash + 1)
+        found[#found + 1] = call('ZRANGEBYLEX', list, '[' .. digest, '(' .. digest .. '\255')[1] or digest
+      end
     end
     found[#found + 1] = ''
   end
