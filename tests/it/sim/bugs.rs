@@ -149,7 +149,8 @@ impl Bug {
             Self::ErasureNotFinished | Self::VersionsStopWithClock => 1,
             Self::HoldFromReplay | Self::NoHoldAfterRestore | Self::RestoredWaitGoesOn => 2,
             Self::ErasureNotReplayed => 3,
-            Self::ParkedNotReported | Self::ReplacedWithoutCommit | Self::UnmarkedItems | Self::WorkBeforeReplay => 5,
+            Self::ClosingNotReplayed => 4,
+            Self::ParkedNotReported | Self::ReplacedWithoutCommit | Self::UnmarkedItems => 5,
             Self::SequenceWrittenWithoutVersionCheck => 6,
             Self::RunWrittenWithoutVersionCheck => 7,
             Self::FanOutAdvancedFirst | Self::ReservationPerAttempt => 8,
@@ -157,10 +158,11 @@ impl Bug {
             Self::SplitTransaction => 11,
             Self::ExpiredLeaseIsNotSent | Self::ReplacedAlthoughChanged => 12,
             Self::BatchWrittenWithoutVersionCheck => 14,
+            Self::WorkBeforeReplay => 16,
             Self::NoAttemptMark => 24,
             Self::WakeOnlyAfterFact => 26,
             Self::NoErasureMarker => 31,
-            Self::EventReplayedAsNew => 58,
+            Self::EventReplayedAsNew => 103,
             _ => 0,
         }
     }

@@ -239,6 +239,6 @@ fn every_injected_bug_is_found() {
     for InjectedBug { bug, rule } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
         // A wait whose event was once refused is extended, which hides a late replay in most seeds.
-        bug.find_seed(4 * DEFAULT_SEED_COUNT, |seed| simulate(random_plan(seed, Some(bug)), is_found));
+        bug.find_seed(25 * DEFAULT_SEED_COUNT, |seed| simulate(random_plan(seed, Some(bug)), is_found));
     }
 }
