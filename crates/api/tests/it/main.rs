@@ -43,6 +43,7 @@ mod opt_outs;
 mod outbox;
 mod pauses;
 mod phone_numbers;
+mod planned_rows;
 mod preference_switches;
 mod preferences;
 mod profile_sequences;
