@@ -119,6 +119,15 @@ impl IncidentTracker {
             } if provider != OUTBOX_PROVIDER => {
                 (IncidentKind::Expired, provider.as_str(), format!("Messages for {provider} {EXPIRED_HINT}"))
             }
+            TelemetryEvent::Transitioned {
+                provider, notification, telemetry: StepTelemetry::EndedUnconfirmed, ..
+            } => {
+                let summary = format!(
+                    "Required messages for {provider} were refused after a call that may have arrived. For the \
+                     latest, run belfry explain {notification}."
+                );
+                (IncidentKind::UnknownOutcomes, provider.as_str(), summary)
+            }
             TelemetryEvent::RequiredMissed(miss)
                 if miss.is_live() && miss.cause.alert_rule() == AlertRule::Immediately =>
             {
@@ -173,12 +182,11 @@ impl Recorder {
         observed_events
             .latest_events
             .retain(|_, (observed_at, _)| monotonic_now.saturating_sub(*observed_at) < INCIDENT_WINDOW);
-        incidents.extend(
-            observed_events
-                .latest_events
-                .iter()
-                .map(|((kind, subject), (_, summary))| Incident::new(*kind, subject, summary)),
-        );
+        incidents.extend(observed_events.latest_events.iter().map(|((kind, subject), (_, summary))| Incident {
+            // These messages have ended, so waiting for `alerts.after` would resolve nothing.
+            is_urgent: *kind == IncidentKind::UnknownOutcomes,
+            ..Incident::new(*kind, subject, summary)
+        }));
         for (provider, expires_at) in &observed_events.certificate_expiries {
             let summary = match expires_at.since(now).as_secs() / SECONDS_PER_DAY + 1 {
                 _ if *expires_at < now => format!("The certificate for {provider} has expired."),

@@ -417,6 +417,8 @@ impl Metrics {
                 families.age_at_end.get_or_create(&[class.clone(), state.clone()]).observe(age.as_secs_f64());
                 families.terminal_deliveries.get_or_create(&[channel, class, state]).inc();
             }
+            // The call was counted in `unknown_outcomes`.
+            StepTelemetry::EndedUnconfirmed => {}
             StepTelemetry::LeaseExpired { may_have_sent } => {
                 let label = if *may_have_sent { "yes" } else { "no" };
                 families.expired_leases.get_or_create(&[provider, ("may_have_sent", label.into())]).inc();

@@ -120,7 +120,7 @@ pub struct Incident {
     pub subject: String,
     /// One sentence, with no message content or recipient data.
     pub summary: String,
-    /// Whether it fires without waiting for `alerts.after`, because a deadline is near.
+    /// Whether it fires without waiting for `alerts.after`, because a deadline is near or waiting cannot resolve it.
     pub is_urgent: bool,
 }
 

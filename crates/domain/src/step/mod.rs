@@ -21,7 +21,7 @@ use crate::admission::MAX_RECHECK_INTERVAL;
 use crate::class::Class;
 use crate::delivery::{DeferReason, Delivery, ParkReason, State, StateName};
 use crate::digest::MERGE_GRACE_PERIOD;
-use crate::ending::{MissCause, OutboxUse, Subject};
+use crate::ending::{Ending, MissCause, OutboxUse, Subject};
 use crate::failover::FailoverCause;
 use crate::funnel::Stages;
 use crate::outcome::{DuplicateProtection, OutcomeKind, ReasonCode};
@@ -86,6 +86,9 @@ pub enum StepTelemetry {
         state: StateName,
         since_accept: Duration,
     },
+    /// A required delivery was refused or suppressed after a call that may have arrived. Its state does not show that,
+    /// and it is no miss, so nothing else would tell an operator.
+    EndedUnconfirmed,
     LeaseExpired {
         may_have_sent: bool,
     },
@@ -138,6 +141,14 @@ pub fn step(
     let reached = builder.updated.stages().difference(delivery.stages());
     let miss_cause = |delivery| Subject::Delivery(delivery, context.outbox).miss_cause();
     let miss = miss_cause(&builder.updated).filter(|_| class.required && miss_cause(delivery).is_none());
+    let has_ended_unconfirmed = |delivery: &Delivery| {
+        matches!(delivery.state, State::Failed | State::Suppressed)
+            && !delivery.is_withdrawn()
+            && Subject::Delivery(delivery, context.outbox).ending() == Some(Ending::Unknown)
+    };
+    if class.required && has_ended_unconfirmed(&builder.updated) && !has_ended_unconfirmed(delivery) {
+        builder.telemetry.push(StepTelemetry::EndedUnconfirmed);
+    }
     Ok(Transition { next: builder.updated, telemetry: builder.telemetry, reached, miss })
 }
 

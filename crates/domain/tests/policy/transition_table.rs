@@ -186,6 +186,7 @@ fn describe_telemetry(telemetry: &StepTelemetry) -> String {
             assert_eq!(*since_accept, NOW.since(ACCEPTED_AT));
             format!("ended {state}")
         }
+        StepTelemetry::EndedUnconfirmed => "unconfirmed".into(),
         StepTelemetry::LeaseExpired { .. } => "lease expired".into(),
         StepTelemetry::StaleReport { outcome } => format!("stale report {outcome}"),
         StepTelemetry::ReceiptApplied { kind } => format!("receipt {kind}"),

@@ -46,6 +46,14 @@ pub(super) fn log_step(fields: &DeliveryLogFields<'_>, event: &StepTelemetry) {
             step_line!(warn, fields, "unknown_outcome", %why, "the outcome of a provider call is unknown; the message may or may not have been sent");
         }
         StepTelemetry::Ended { state, since_accept: age } => log_terminal_state(fields, *state, age.as_secs()),
+        StepTelemetry::EndedUnconfirmed => {
+            step_line!(
+                warn,
+                fields,
+                "ended_unconfirmed",
+                "a required message was refused after a call that may have arrived"
+            );
+        }
         StepTelemetry::LeaseExpired { may_have_sent } => {
             step_line!(warn, fields, "lapsed", may_have_sent, "a lease expired because its worker crashed or stalled");
         }

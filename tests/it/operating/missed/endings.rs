@@ -20,6 +20,7 @@ endings! {
     bounce:                   "1 bad_address", "";
     refused_message:          "1 refused", "required_missed refused";
     refused_account:          "", "circuit_open main";
+    refused_after_a_timeout:  "", "unknown_outcomes relay";
     attempts_used_up:         "1 parked", "parked, required_missed parked";
     expiry_behind_a_pause:    "1 expired", "expired relay, required_missed expired";
     expiry_in_a_paused_lane:  "1 expired", "expired relay, required_missed expired";

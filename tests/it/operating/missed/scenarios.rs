@@ -120,6 +120,15 @@ pub(super) fn refused_account() -> Installation {
     site
 }
 
+pub(super) fn refused_after_a_timeout() -> Installation {
+    let site = Installation::new(&format!("{REAL_EMAIL}[classes.receipt]\nretry.base = '10ms'"));
+    let refusal = SmtpAction::Reply("554 5.6.0 Message content rejected".into());
+    site.relay
+        .set_script(SmtpScript::default().once(SmtpStage::Dot, SmtpAction::Disconnect).once(SmtpStage::Dot, refusal));
+    site.wait_for(&site.send(json!({})), "/state", "failed");
+    site
+}
+
 pub(super) fn attempts_used_up() -> Installation {
     let site = Installation::new("[classes.receipt]\nretry.max_attempts = 1");
     site.wait_for(&site.send(json!({"to": {"email": "ann+sim-temporary@example.com"}})), "/state", "parked");
