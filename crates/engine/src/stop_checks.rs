@@ -13,8 +13,9 @@ use crate::batcher::{BatchItemResult, BatchLoop, Batcher};
 pub(super) enum StopCheck {
     /// An operator, a caller or a receipt for an earlier call has stopped the delivery.
     Stopped,
-    /// Also if the store does not respond, because the state that was read with the claim then applies.
     NotStopped,
+    /// The store did not respond.
+    Unknown,
 }
 
 impl BatchItemResult for StopCheck {
@@ -37,9 +38,10 @@ pub(super) fn new_checker(deps: &EngineDeps) -> (StopChecker, StopCheckerLoop) {
 
 pub(super) async fn check(store: &dyn DeliveryStore, ids: &[DeliveryId]) -> Vec<StopCheck> {
     let deliveries = match store.load(ids.to_vec()).await {
+        Ok(deliveries) => deliveries,
         // A change that only a newer release can read may be a stop.
         Err(StoreError::Newer(_)) => return vec![StopCheck::Stopped; ids.len()],
-        result => result.unwrap_or_default(),
+        Err(_) => return vec![StopCheck::Unknown; ids.len()],
     };
     let is_stopped = |stored: &&Delivery| stored.stop_request.is_some() || stored.is_reported_accepted();
     let stopped_ids = Vec::from_iter(deliveries.iter().filter(is_stopped).map(|stored| stored.id));
