@@ -38,7 +38,7 @@ pub(super) struct ClaimLimits {
 
 impl ClaimLimits {
     /// `average_call` is zero until the provider has answered once.
-    fn new(concurrency: u16, average_call: Duration) -> Self {
+    pub(super) fn new(concurrency: u16, average_call: Duration) -> Self {
         let calls_within = |window: Duration| {
             let count = (window.as_micros() * u128::from(concurrency)).checked_div(average_call.as_micros());
             u16::try_from(count.unwrap_or(0)).unwrap_or(u16::MAX).min(MAX_AHEAD)

@@ -8,6 +8,7 @@ use super::Attempt;
 use crate::batcher::Urgency;
 use crate::calls::CallSlot;
 use crate::consent::Claimed;
+use crate::pages::ClaimLimits;
 use crate::stop_checks::StopCheck;
 
 /// A claim that still waits this long after it was requested is released. Its consent is out of date, and another node
@@ -22,7 +23,7 @@ pub(super) struct Turn {
 
 impl Turn {
     /// # Errors
-    /// The event that releases the claim, if it has waited too long or was stopped meanwhile.
+    /// The event that releases the claim, if it has waited too long or may have been stopped meanwhile.
     pub async fn wait(attempt: &Attempt<'_>, claimed_when: Claimed) -> Result<Self, DeliveryEvent> {
         let &Attempt { engine, claim, class, provider, lease, .. } = attempt;
         let lane = &claim.delivery.lane;
@@ -32,13 +33,17 @@ impl Turn {
             // It is not part of a page.
             (false, Claimed::AtAccept) => return Ok(Self { slot: None, priority: lane.priority }),
         };
-        let limit = engine.claim_limits(&lane.provider, provider.concurrency).turn_limit(attempt.writes_before_call());
+        let average_call = engine.call_slots.average_duration(&lane.provider);
+        let limit = ClaimLimits::new(provider.concurrency, average_call).turn_limit(attempt.writes_before_call());
         let slot = tokio::select! {
             biased;
             slot = turns.acquire(lane, limit) => slot,
             () = async { engine.deps.clock.sleep_until(lease.requested_at + MAX_WAIT).await } => {
-                // Calls that hang have no duration yet, so the next page would be as large.
-                engine.call_slots.record_duration(&lane.provider, MAX_WAIT);
+                // Calls that hang have no duration yet, so the next page would be as large. If calls have ended
+                // meanwhile, the wait was for a higher priority, and says nothing about the provider.
+                if engine.call_slots.average_duration(&lane.provider) == average_call {
+                    engine.call_slots.record_duration(&lane.provider, MAX_WAIT);
+                }
                 return Err(DeliveryEvent::Released);
             }
         };
