@@ -3699,6 +3699,8 @@ export interface components {
              * @description Those of `repeats` whose values differ from the earlier row's. They would be reported as not sent.
              */
             conflicting?: number;
+            /** @description The provider whose `connections` limit this page most. Absent for the outbox and the inbox. */
+            connection_limit?: components["schemas"]["ConnectionLimit"];
             /**
              * Format: int64
              * @description The time from the start to the notification's `expires_at`. Rows whose turn comes later are not sent.
@@ -4042,6 +4044,20 @@ export interface components {
              * @description When the newest code expires. Absent if there is no valid code.
              */
             valid_until?: string;
+        };
+        /** @description How a provider's `connections` limit a broadcast. */
+        ConnectionLimit: {
+            /**
+             * Format: int32
+             * @description The calls that each node makes to the provider at a time for this class. The others are kept for higher priorities.
+             */
+            concurrent_calls: number;
+            /**
+             * Format: int64
+             * @description The time that one node needs for this page, if each call takes 100 ms.
+             */
+            duration_ms: number;
+            provider: string;
         };
         /** @description The record that an unsubscribe was undone. */
         Consent: {

@@ -77,6 +77,22 @@ named_enum!(
     }
 );
 
+impl Priority {
+    /// A pool with fewer permits cannot be divided among the priorities, and so counts as this large.
+    pub const MIN_POOL_SIZE: u16 = 3;
+
+    /// Returns the part of a provider's `concurrency` that this priority may use. The rest is reserved for higher ones.
+    #[must_use]
+    pub fn share_of(self, concurrency: u16) -> u16 {
+        let concurrency = concurrency.max(Self::MIN_POOL_SIZE);
+        match self {
+            Self::High => concurrency,
+            Self::Normal => concurrency - concurrency.div_ceil(4),
+            Self::Low => concurrency - concurrency.div_ceil(4) - concurrency / 4,
+        }
+    }
+}
+
 /// The queue for one provider and priority. A backlog in one lane never delays another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lane {

@@ -17,9 +17,6 @@ use crate::pages::ClaimLimits;
 /// Claiming stops when this many outcomes are waiting to be written.
 const MAX_PENDING_SETTLES: usize = 512;
 
-/// A pool with fewer permits cannot be divided among the priorities.
-const MIN_POOL_SIZE: u16 = 3;
-
 #[derive(Clone, Copy)]
 enum Pool {
     Claimer,
@@ -115,28 +112,19 @@ impl Drop for ClaimPermit {
     }
 }
 
-/// Returns the part of `concurrency` that `priority` may not use, because it is reserved for higher priorities.
-fn reserved_above(priority: Priority, concurrency: u16) -> u16 {
-    match priority {
-        Priority::High => 0,
-        Priority::Normal => concurrency.div_ceil(4),
-        Priority::Low => concurrency.div_ceil(4) + concurrency / 4,
-    }
-}
-
 /// Returns how many more of the `concurrency` permits a priority may take, given each priority's usage. Permits
 /// withheld from one priority are also withheld from all lower ones, so long-running work that arrives first cannot use
 /// them. High priority may take its reserve even if lower priorities exceed their share, which happens when one claim
 /// request covers several of their lanes.
 pub(super) fn available_permits(priority: Priority, concurrency: u16, in_use: impl Fn(Priority) -> u16) -> u16 {
-    let concurrency = concurrency.max(MIN_POOL_SIZE);
+    let concurrency = Priority::High.share_of(concurrency);
     let remaining_at_level = |level: Priority| {
         let in_use_at_or_below: u16 = Priority::ALL
             .iter()
             .filter(|other_priority| **other_priority >= level)
             .map(|other_priority| in_use(*other_priority))
             .sum();
-        (concurrency - reserved_above(level, concurrency)).saturating_sub(in_use_at_or_below)
+        level.share_of(concurrency).saturating_sub(in_use_at_or_below)
     };
     let remaining = Priority::ALL
         .iter()
@@ -145,7 +133,10 @@ pub(super) fn available_permits(priority: Priority, concurrency: u16, in_use: im
         .min()
         .unwrap_or(0);
     match priority {
-        Priority::High => remaining.max(reserved_above(Priority::Normal, concurrency).saturating_sub(in_use(priority))),
+        Priority::High => {
+            let reserve = concurrency - Priority::Normal.share_of(concurrency);
+            remaining.max(reserve.saturating_sub(in_use(priority)))
+        }
         Priority::Normal | Priority::Low => remaining,
     }
 }
@@ -208,7 +199,7 @@ impl Permits {
             let has_room = |pool, pool_size| permits.available(pool, lane.priority, pool_size) > 0;
             let pool = if permits.has_backlog_at_or_above(lane.priority) {
                 return None;
-            } else if accept_limit >= MIN_POOL_SIZE && has_room(Pool::Accept, accept_limit) {
+            } else if accept_limit >= Priority::MIN_POOL_SIZE && has_room(Pool::Accept, accept_limit) {
                 Pool::Accept
             } else if self.0.claim_request_count.load(Ordering::SeqCst) == 0 && has_room(Pool::Claimer, claim_limit) {
                 Pool::Claimer

@@ -145,6 +145,8 @@ export interface DryRun extends Record<(typeof PREVIEW_COUNTS)[number], number> 
   /** How long the checked rows take to send, if a rate applies. */
   duration_ms?: number;
   rate_limited_by?: string;
+  /** `duration_ms` is for the checked rows, on one node, if a call takes 100 ms. */
+  connection_limit?: { provider: string; concurrent_calls: number; duration_ms: number };
   expiry_ms?: number;
   /** The time from the start to the message's `expires_at`. */
   deadline_ms?: number;

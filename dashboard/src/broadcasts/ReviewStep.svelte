@@ -52,6 +52,9 @@
   const { rows = 0, canary } = $derived(broadcast);
   const sendsNothing = $derived(!!result && !result.next_cursor && !result.sendable);
   const durationMs = $derived(result?.duration_ms ? (result.duration_ms * rows) / result.rows : 0);
+  const connectionsMs = $derived(
+    result?.connection_limit ? (result.connection_limit.duration_ms * rows) / result.rows : 0,
+  );
   const isUndecided = $derived(!!notes?.consent?.some(({ undecided }) => undecided));
   /** What the user has to accept before the start. */
   const doubts = $derived(
@@ -103,7 +106,14 @@
             <dt>Skipped in the file</dt>
             <dd>{formatNumber(broadcast.bad_rows)}</dd>
           {/if}
-          {#if durationMs >= 1000}
+          {#if result.connection_limit && connectionsMs >= Math.max(10_000, durationMs)}
+            {@const { provider, concurrent_calls } = result.connection_limit}
+            <dt>Sending takes</dt>
+            <dd>
+              About {formatDuration(connectionsMs)} on one node, if {provider} needs 100 ms for a message. Each node sends
+              {formatNumber(concurrent_calls)} at a time. An operator can raise the provider's <code>connections</code>.
+            </dd>
+          {:else if durationMs >= 1000}
             <dt>Sending takes</dt>
             <dd>
               About {formatDuration(durationMs)}{#if result.rate_limited_by}, at the rate limit of {result.rate_limited_by}{/if}

@@ -15,6 +15,10 @@ function add(total: DryRun | undefined, page: DryRun): DryRun {
   sum.missing_variables = [...new Set([total, page].flatMap((part) => part.missing_variables ?? []))];
   sum.gap_rows = [total, page].flatMap((part) => part.gap_rows ?? []).slice(0, MAX_PROBLEMS);
   sum.duration_ms = (total.duration_ms ?? 0) + (page.duration_ms ?? 0);
+  if (total.connection_limit && page.connection_limit) {
+    const duration_ms = total.connection_limit.duration_ms + page.connection_limit.duration_ms;
+    sum.connection_limit = { ...page.connection_limit, duration_ms };
+  }
   for (const count of PREVIEW_COUNTS) sum[count] += total[count];
   return sum;
 }

@@ -95,3 +95,39 @@ fn a_script_is_told_of_gaps_and_of_a_slow_provider_and_does_not_wait_for_it() {
     let changed = run_belfry("broadcast send rows.csv --name sale --subject Hi --text Hi --yes");
     assert!(changed.code != 0 && changed.stderr.contains("Choose a new --name"), "{changed:?}");
 }
+
+#[test]
+fn the_preview_says_how_connections_set_the_length() {
+    let rows: String = (0..600).map(|number| format!("row{number}@example.com\n")).collect();
+    for (keys, class, expected) in [
+        (
+            "",
+            "marketing",
+            Some(
+                "4 calls at a time to provider `main` for this class. If a call takes 100 ms, one node needs about 15.0 s",
+            ),
+        ),
+        (
+            "",
+            "receipt",
+            Some(
+                "6 calls at a time to provider `main` for this class. If a call takes 100 ms, one node needs about 10.0 s",
+            ),
+        ),
+        ("connections = 32", "marketing", None),
+        ("rate_limit = { rate = 1, per = '1s' }", "marketing", None),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let provider = SLOW_PROVIDER.split_once("rate_limit").unwrap().0;
+        std::fs::write(dir.join("belfry.toml"), format!("{provider}{keys}")).unwrap();
+        std::fs::write(dir.join("rows.csv"), format!("email\n{rows}")).unwrap();
+        let _server = ServerProcess::start(dir, &["--port", "0", "--config", "belfry.toml"], &[]);
+        let line =
+            format!("broadcast send rows.csv --name sale --class {class} --subject Hi --text Hi --yes --no-wait");
+        let preview = run(dir, &Vec::from_iter(line.split(' ')), &[]);
+        let output = preview.stderr + &preview.stdout;
+        assert!(output.contains("600 would be sent") && output.contains(expected.unwrap_or_default()), "{output}");
+        assert_eq!(output.contains("raise providers.main.connections"), expected.is_some(), "{keys}: {output}");
+    }
+}

@@ -7,7 +7,7 @@ use belfry_domain::UnixMs;
 use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
 use belfry_request::instant::rfc3339;
 use belfry_service::broadcasts::columns::ColumnUse;
-use belfry_service::broadcasts::duration::SendingTime;
+use belfry_service::broadcasts::duration::{ConnectionLimit, SendingTime};
 use belfry_service::broadcasts::file::AudienceWarning;
 use belfry_service::broadcasts::preview::BroadcastPreview;
 use belfry_service::broadcasts::request::{BroadcastLocalTime, BroadcastRate};
@@ -277,6 +277,17 @@ pub struct ColumnSuggestionView {
     pub meant: String,
 }
 
+/// How a provider's `connections` limit a broadcast.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = ConnectionLimit)]
+pub struct ConnectionLimitView {
+    pub provider: String,
+    /// The calls that each node makes to the provider at a time for this class. The others are kept for higher priorities.
+    pub concurrent_calls: u16,
+    /// The time that one node needs for this page, if each call takes 100 ms.
+    pub duration_ms: u64,
+}
+
 /// What would happen to one page of rows if they were sent now.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = BroadcastPreview)]
@@ -325,6 +336,10 @@ pub struct PreviewView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub rate_limited_by: Option<String>,
+    /// The provider whose `connections` limit this page most. Absent for the outbox and the inbox.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub connection_limit: Option<ConnectionLimitView>,
     /// The class's expiry, with `duration_ms`. If all pages together take longer, the message may be outdated at the end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -520,6 +535,13 @@ impl PreviewView {
             gap_rows: RowProblemView::from_problems(preview.gaps),
             duration_ms,
             rate_limited_by: preview.sending_time.and_then(|time| time.provider),
+            connection_limit: preview.connection_limit.map(
+                |ConnectionLimit { provider, concurrent_calls, duration }| ConnectionLimitView {
+                    provider,
+                    concurrent_calls,
+                    duration_ms: to_millis(duration),
+                },
+            ),
             expiry_ms: duration_ms.and(preview.class_expiry).map(to_millis),
             deadline_ms: preview.time_to_deadline.map(to_millis),
             unreachable_links: preview.has_unreachable_links,

@@ -6,7 +6,7 @@ use std::hash::BuildHasher as _;
 use std::time::Duration;
 
 use belfry_api::broadcasts::view::{
-    AudienceUploadView, BroadcastView, ColumnSuggestionView, PreviewView, RowProblemView,
+    AudienceUploadView, BroadcastView, ColumnSuggestionView, ConnectionLimitView, PreviewView, RowProblemView,
 };
 use belfry_domain::plural;
 use serde_json::{Value, json};
@@ -79,6 +79,10 @@ pub fn add_preview_page(preview: &mut PreviewView, page: PreviewView) {
         preview.rate_limited_by = page.rate_limited_by;
         preview.expiry_ms = page.expiry_ms;
     }
+    if let Some(limit) = page.connection_limit {
+        let duration_ms = limit.duration_ms + preview.connection_limit.as_ref().map_or(0, |total| total.duration_ms);
+        preview.connection_limit = Some(ConnectionLimitView { duration_ms, ..limit });
+    }
     preview.deadline_ms = page.deadline_ms;
     preview.unreachable_links |= page.unreachable_links;
     preview.missing_unsubscribe |= page.missing_unsubscribe;
@@ -97,6 +101,7 @@ pub fn preview_json(preview: &PreviewView) -> Value {
         "gaps": preview.gaps, "gap_rows": preview.gap_rows, "unreachable_links": preview.unreachable_links,
         "duration_ms": preview.duration_ms, "expiry_ms": preview.expiry_ms, "rate_limited_by": preview.rate_limited_by,
         "deadline_ms": preview.deadline_ms, "conflicting": preview.conflicting,
+        "connection_limit": preview.connection_limit,
     })
 }
 
@@ -131,7 +136,9 @@ pub fn format_preview(preview: &PreviewView) -> String {
     if preview.unreachable_links {
         problems_text.push_str("warning: recipients cannot open the unsubscribe link; set http.public_url to this server's public address.\n");
     }
-    problems_text.extend([format_gaps(preview), format_sending_time(preview)].into_iter().flatten());
+    problems_text.extend(
+        [format_gaps(preview), format_sending_time(preview), format_connection_limit(preview)].into_iter().flatten(),
+    );
     format!(
         "{}: {} would be sent{delayed_text}{not_sent_text}\n{problems_text}",
         plural(preview.rows, "row", "rows"),
@@ -167,6 +174,20 @@ fn format_sending_time(preview: &PreviewView) -> Option<String> {
              that the message is still true at the end.\n", format_duration(expiry)));
     }
     Some(text)
+}
+
+/// Says nothing if a rate is slower, or if the broadcast is over in seconds.
+fn format_connection_limit(preview: &PreviewView) -> Option<String> {
+    const MIN_REPORTED_MS: u64 = 10_000;
+    let ConnectionLimitView { provider, concurrent_calls, duration_ms } = preview.connection_limit.as_ref()?;
+    (*duration_ms >= MIN_REPORTED_MS.max(preview.duration_ms.unwrap_or(0))).then(|| {
+        format!(
+            "Each node makes {} at a time to provider `{provider}` for this class. If a call takes 100 ms, one node needs \
+             about {}. To send faster, raise providers.{provider}.connections.\n",
+            plural(concurrent_calls, "call", "calls"),
+            format_duration(Duration::from_millis(*duration_ms))
+        )
+    })
 }
 
 pub fn format_upload(upload: &AudienceUploadView) -> String {

@@ -1,17 +1,30 @@
-//! Estimates how long rows take to send, from the rate limits of the providers that a sample of them uses.
+//! Estimates how long rows take to send, from the limits of the providers that a sample of them uses.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use belfry_core::policy::Policy;
+use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::StoreError;
 use belfry_domain::broadcast::Broadcast;
-use belfry_domain::{Delivery, State, UnixMs};
+use belfry_domain::{ChannelKind, Delivery, State, UnixMs};
 
 use super::BroadcastService;
 
 /// A provider's limit is reported only if the remaining rows need longer than this, or than a quarter of the expiry.
 const MIN_REPORTED_DURATION: Duration = Duration::from_secs(60);
+
+/// A provider's speed is not known in advance, so [`ConnectionLimit`] assumes this. The API's description states it.
+const ASSUMED_CALL_DURATION: Duration = Duration::from_millis(100);
+
+/// The provider whose `connections` limit a broadcast most.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConnectionLimit {
+    pub provider: String,
+    /// The calls that one node makes at a time for the broadcast's class.
+    pub concurrent_calls: u16,
+    /// How long one node needs for the sample's calls.
+    pub duration: Duration,
+}
 
 /// How long rows take at least, because of a rate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +45,23 @@ impl ProviderCalls {
         for delivery in deliveries.iter().filter(|delivery| delivery.state != State::Suppressed) {
             *self.0.entry(delivery.lane.provider.clone()).or_default() += 1;
         }
+    }
+
+    /// Returns `None` if the sample goes only to the outbox or the inbox, which have no connections.
+    pub fn connection_limit(&self, policy: &Policy, class: &str) -> Option<ConnectionLimit> {
+        let priority = policy.classes.get(class)?.priority;
+        let inbox_routes = policy.routes.get(&ChannelKind::Inbox).map_or(&[][..], Vec::as_slice);
+        let is_local = |name: &str| {
+            name == OUTBOX_PROVIDER
+                || policy.outbox_names.contains(name)
+                || inbox_routes.iter().any(|route| route.provider == name)
+        };
+        let limits = self.0.iter().filter(|(name, _)| !is_local(name)).filter_map(|(name, calls)| {
+            let concurrent_calls = priority.share_of(policy.providers.get(name)?.concurrency);
+            let duration = scale(ASSUMED_CALL_DURATION, *calls, concurrent_calls.into());
+            Some(ConnectionLimit { provider: name.clone(), concurrent_calls, duration })
+        });
+        limits.max_by_key(|limit| limit.duration)
     }
 
     /// Returns the time for `row_count` rows like the `sample_size` rows of the sample, or `None` if no rate applies.

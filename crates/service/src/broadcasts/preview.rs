@@ -16,7 +16,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
-use super::duration::{ProviderCalls, SendingTime, scale};
+use super::duration::{ConnectionLimit, ProviderCalls, SendingTime, scale};
 use super::row::{BroadcastContent, decode_chunk};
 use super::row_service::{PreparedRow, broadcast_caller, row_problem};
 use crate::cap_check::{check_caps_full, first_unsuppressed_call};
@@ -60,6 +60,7 @@ pub struct BroadcastPreview {
     pub gaps: Vec<RowProblem>,
     /// This page's share of the time that the audience takes, if a rate applies.
     pub sending_time: Option<SendingTime>,
+    pub connection_limit: Option<ConnectionLimit>,
     pub class_expiry: Option<Duration>,
     /// The time from the start to the notification's `expires_at`, after which no row is sent.
     pub time_to_deadline: Option<Duration>,
@@ -154,6 +155,7 @@ impl BroadcastService {
         preview.class_expiry = policy.classes.get(&broadcast.class).map(|class| class.expiry);
         let start = broadcast.plan.starts_at.map_or(self.now(), |at| at.max(self.now()));
         preview.time_to_deadline = content.expires_at.map(|at| at.since(start));
+        preview.connection_limit = preview.calls.connection_limit(&policy, &broadcast.class);
         // During a warm-up, later rows go faster, so the time is estimated for the whole audience and then divided.
         let total = preview.calls.sending_time(&policy, broadcast, preview.row_count, audience.row_count, self.now());
         preview.sending_time = total.map(|total| SendingTime {

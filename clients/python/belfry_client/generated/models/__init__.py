@@ -54,6 +54,7 @@ from .code_checked import CodeChecked
 from .code_holder import CodeHolder
 from .code_sent import CodeSent
 from .code_status import CodeStatus
+from .connection_limit import ConnectionLimit
 from .consent import Consent
 from .consent_value import ConsentValue
 from .content import Content
@@ -477,6 +478,7 @@ __all__ = (
     "CodeHolder",
     "CodeSent",
     "CodeStatus",
+    "ConnectionLimit",
     "Consent",
     "ConsentValue",
     "Content",

@@ -10,6 +10,7 @@ from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.audience_column import AudienceColumn
+    from ..models.connection_limit import ConnectionLimit
     from ..models.row_problem import RowProblem
 
 
@@ -37,6 +38,7 @@ class BroadcastPreview:
         columns (list[AudienceColumn] | Unset): How each column of the audience was understood. Only on the first page.
         conflicting (int | Unset): Those of `repeats` whose values differ from the earlier row's. They would be reported
             as not sent.
+        connection_limit (ConnectionLimit | Unset): How a provider's `connections` limit a broadcast.
         deadline_ms (int | Unset): The time from the start to the notification's `expires_at`. Rows whose turn comes
             later are not sent.
         duration_ms (int | Unset): This page's share of the time that sending takes. Present if a provider's
@@ -85,6 +87,7 @@ class BroadcastPreview:
     rate_limited_by: str | Unset = UNSET
     unreachable_links: bool | Unset = UNSET
     conflicting: int | Unset = UNSET
+    connection_limit: ConnectionLimit | Unset = UNSET
     sendable_hashes: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -122,6 +125,10 @@ class BroadcastPreview:
                 columns.append(columns_item)
 
         conflicting = self.conflicting
+
+        connection_limit: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.connection_limit, Unset):
+            connection_limit = self.connection_limit.to_dict()
 
         deadline_ms = self.deadline_ms
 
@@ -181,6 +188,8 @@ class BroadcastPreview:
             field_dict["columns"] = columns
         if conflicting is not UNSET:
             field_dict["conflicting"] = conflicting
+        if connection_limit is not UNSET:
+            field_dict["connection_limit"] = connection_limit
         if deadline_ms is not UNSET:
             field_dict["deadline_ms"] = deadline_ms
         if duration_ms is not UNSET:
@@ -213,6 +222,7 @@ class BroadcastPreview:
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.audience_column import AudienceColumn  # noqa: PLC0415
+        from ..models.connection_limit import ConnectionLimit  # noqa: PLC0415
         from ..models.row_problem import RowProblem  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -253,6 +263,13 @@ class BroadcastPreview:
                 columns.append(columns_item)
 
         conflicting = d.pop("conflicting", UNSET)
+
+        _connection_limit = d.pop("connection_limit", UNSET)
+        connection_limit: ConnectionLimit | Unset
+        if isinstance(_connection_limit, Unset):
+            connection_limit = UNSET
+        else:
+            connection_limit = ConnectionLimit.from_dict(_connection_limit)
 
         deadline_ms = d.pop("deadline_ms", UNSET)
 
@@ -301,6 +318,7 @@ class BroadcastPreview:
             suppressed=suppressed,
             columns=columns,
             conflicting=conflicting,
+            connection_limit=connection_limit,
             deadline_ms=deadline_ms,
             duration_ms=duration_ms,
             expiry_ms=expiry_ms,
