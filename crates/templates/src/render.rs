@@ -277,7 +277,7 @@ impl<'a> TemplateRenderer<'a> {
         let (values, has_exact_numbers) = build_context(NumberMode::Exact);
         let needs_check = has_exact_numbers
             && number_check == NumberCheck::Run
-            && (cells.is_some() || settings.rules == RenderRules::V1 || template.may_depend_on_number_type());
+            && (settings.rules == RenderRules::V1 || template.may_depend_on_number_type());
         let float_contexts =
             needs_check.then(|| (build_context(NumberMode::ExactPrintedAsFloat).0, build_context(NumberMode::Float).0));
         Ok(Self { template, settings, values, float_contexts, cells })

@@ -108,15 +108,31 @@ pub(crate) struct CellTemplate {
 impl CellTemplate {
     /// Rewrites the template. Returns `None` if a rewritten file exceeds the parser's nesting limit.
     pub fn new(template: &Template, rewrites: Rewrites) -> Option<Self> {
-        let mut environment = rewrite::rewrite_environment(&template.compiled().environment, rewrites)?;
-        operators::register(&mut environment);
-        lists::register(&mut environment);
-        if rewrites.checks {
-            blanks::register(&mut environment);
-        }
+        let environment = rewrite_for_cells(&template.compiled().environment, rewrites)?;
         let root_variables = template.compiled().variables.values().flatten().filter_map(|path| path.split('.').next());
         Some(Self { environment, variables: root_variables.map(str::to_owned).collect() })
     }
+}
+
+fn rewrite_for_cells(original: &Environment<'static>, rewrites: Rewrites) -> Option<Environment<'static>> {
+    let mut environment = rewrite::rewrite_environment(original, rewrites)?;
+    operators::register(&mut environment);
+    lists::register(&mut environment);
+    if rewrites.checks {
+        blanks::register(&mut environment);
+    }
+    Some(environment)
+}
+
+/// Returns the rewritten environment for a row whose only cell has the number 1, and that cell.
+#[cfg(test)]
+pub(crate) fn with_one_cell(original: &Environment<'static>) -> (Environment<'static>, Value) {
+    let mut environment =
+        rewrite_for_cells(original, Rewrites { cells: true, checks: true, ..Rewrites::default() }).unwrap();
+    let row = Cells { values: [("cell".into(), CellValue::Number("1".into()))].into(), ..Cells::default() };
+    let cell = row.extract_cells(&[("cell".into(), Json::Text("1".into()))], None).remove(0);
+    environment.add_global(CELLS_GLOBAL, Value::from_object(BoundCells::new([&cell], true)));
+    (environment, cell.to_value())
 }
 
 #[derive(Debug)]
@@ -164,6 +180,11 @@ struct BoundCells {
 impl Object for BoundCells {}
 
 impl BoundCells {
+    fn new<'c>(cells: impl IntoIterator<Item = &'c Arc<Cell>>, has_absent_blanks: bool) -> Self {
+        let cells = cells.into_iter().map(|cell| (cell.text.as_ptr().addr(), Arc::clone(cell))).collect();
+        Self { cells, latest_failure: Mutex::default(), has_absent_blanks, pending_gap: Mutex::default() }
+    }
+
     fn from_state(state: &State) -> Result<Arc<Self>, Error> {
         let global = state.env().globals().find(|(name, _)| *name == CELLS_GLOBAL);
         global.and_then(|(_, value)| value.downcast_object()).ok_or_else(|| ErrorKind::InvalidOperation.into())
@@ -220,14 +241,7 @@ impl CellContext {
             cell_template.variables.iter().filter(|name| members.iter().all(|(member, _)| member != *name));
         variables
             .extend(unmatched_variables.filter_map(|name| Some((name.clone(), find_column(&row, name)?.to_value()))));
-        let all_cells = row.iter().chain(items.iter().flatten());
-        let cells = all_cells.map(|cell| (cell.text.as_ptr().addr(), Arc::clone(cell))).collect();
-        let cells = Arc::new(BoundCells {
-            cells,
-            latest_failure: Mutex::default(),
-            has_absent_blanks: cell_info.has_absent_blanks(),
-            pending_gap: Mutex::default(),
-        });
+        let cells = Arc::new(BoundCells::new(row.iter().chain(items.iter().flatten()), cell_info.has_absent_blanks()));
         let mut environment = cell_template.environment.clone();
         environment.add_global(CELLS_GLOBAL, Value::from_dyn_object(Arc::clone(&cells)));
         if cell_info.rejects_gaps {

@@ -1,5 +1,6 @@
 //! Finds the operations that may silently treat an [`ExactNumber`](crate::value::ExactNumber) and a float differently
-//! under [`RenderRules::V2`](crate::RenderRules::V2). Arithmetic is not among them, because it fails on an exact number.
+//! under [`RenderRules::V2`](crate::RenderRules::V2), with or without table cells. Arithmetic is not among them, because
+//! it fails on an exact number.
 
 use minijinja::machinery::ast::{BinOpKind, Expr};
 
@@ -85,7 +86,7 @@ fn is_text_or_number(operand: &Expr<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use minijinja::Value;
+    use minijinja::{Environment, Value};
 
     use super::*;
     use crate::json::Json;
@@ -98,12 +99,18 @@ mod tests {
     fn results_differ(source: &str) -> bool {
         let mut environment = language::environment();
         environment.add_template_owned("t", source.to_owned()).unwrap();
-        let environment = rewrite_environment(&environment, Rewrites { checks: true, ..Rewrites::default() }).unwrap();
+        let checked = rewrite_environment(&environment, Rewrites { checks: true, ..Rewrites::default() }).unwrap();
+        let (for_cells, cell) = crate::cells::with_one_cell(&environment);
+        results_differ_in(&checked, &Value::from("1")) || results_differ_in(&for_cells, &cell)
+    }
+
+    fn results_differ_in(environment: &Environment<'static>, cell: &Value) -> bool {
         let environment =
-            with_region(&environment, RegionalSettings { language: "en".into(), ..RegionalSettings::default() });
+            with_region(environment, RegionalSettings { language: "en".into(), ..RegionalSettings::default() });
         ["0.0", "1.0", "-2.50"].into_iter().any(|number| {
             let [exact, float] = [NumberMode::ExactPrintedAsFloat, NumberMode::Float].map(|mode| {
-                let data = Value::from_pairs([("n", from_json(&Json::Number(number.into()), mode).0)]);
+                let number = from_json(&Json::Number(number.into()), mode).0;
+                let data = Value::from_pairs([("n", number), ("cell", cell.clone())]);
                 language::render(&environment, "", "t", &data, 1000).ok()
             });
             exact.is_some() && exact != float
@@ -118,13 +125,17 @@ mod tests {
         for filter in NEUTRAL_FILTERS {
             let uses =
                 ["n|@", "[n]|@", "n|@('EUR')", "n|@('1', 'b')", "'%s'|@(n)", "'%d'|@(n)", "1.25|@(n)", "''|@('a', n)"];
+            let uses = uses.into_iter().chain(["n|@(cell)", "cell|@(n)"]);
             expressions.extend(uses.map(|text| text.replace('@', filter)));
         }
         for operator in ["==", "!=", "<", ">=", "+", "-", "*", "/", "//", "%", "**", "~", "and", "or"] {
             expressions.extend(
-                ["1", "'1'", "'a'", "'true'", "n|abs", "true|round", "true|abs"]
+                ["1", "'1'", "'a'", "'true'", "n|abs", "true|round", "true|abs", "cell|number"]
                     .map(|operand| format!("n {operator} {operand}")),
             );
+        }
+        for operator in ["+", "-", "*", "~", "and", "or"] {
+            expressions.extend([format!("n {operator} cell"), format!("cell {operator} n")]);
         }
         let mut sources = Vec::from_iter(expressions.iter().map(|expression| format!("{{{{ {expression} }}}}")));
         sources.retain(|source| may_depend_on_number_type(source) || results_differ(source));
