@@ -20,6 +20,8 @@ const STEP_INTERVAL: Duration = Duration::from_millis(10);
 /// Rows allowed per step on top of the lane's drain rate. Without them, a backlog that is blocked by something
 /// unrelated would stall the broadcast.
 const EXTRA_ROWS_PER_STEP: u64 = 2;
+/// Rows are allowed this many at a time, because a batch costs about six store calls, however small it is.
+const ROWS_PER_GRANT: u64 = 32;
 /// A lane with at most this many due deliveries is nearly empty, however slowly it drains.
 const SMALL_BACKLOG: u64 = 100;
 
@@ -83,7 +85,7 @@ impl LaneBacklog {
     fn remaining_capacity(self, goal: BacklogGoal, step: u32) -> u64 {
         let target = goal.rows_per_sample(self).min(MAX_LANE_BACKLOG.saturating_sub(self.due_count));
         let allowed_so_far = target * u64::from(step) / u64::from(goal.steps_per_sample());
-        allowed_so_far.saturating_sub(self.added_count)
+        allowed_so_far.next_multiple_of(ROWS_PER_GRANT).min(target).saturating_sub(self.added_count)
     }
 }
 
@@ -187,10 +189,10 @@ mod tests {
         let sampled_backlog = |added_count, due_count| {
             LaneBacklog { due_count: 3_000, drained_count: 0, added_count }.with_sample(due_count)
         };
-        assert_eq!([1, 25, 50].map(|step| sampled_backlog(400, 3_000).remaining_capacity(Long, step)), [10, 250, 500]);
-        assert_eq!(LaneBacklog { added_count: 250, ..sampled_backlog(400, 3_000) }.remaining_capacity(Long, 25), 0);
+        assert_eq!([1, 25, 50].map(|step| sampled_backlog(400, 3_000).remaining_capacity(Long, step)), [32, 256, 500]);
+        assert_eq!(LaneBacklog { added_count: 256, ..sampled_backlog(400, 3_000) }.remaining_capacity(Long, 25), 0);
         assert_eq!(sampled_backlog(0, 1_000).remaining_capacity(Long, 50), 4_200);
-        assert_eq!(LaneBacklog::default().remaining_capacity(Long, 1), 4);
+        assert_eq!(LaneBacklog::default().remaining_capacity(Long, 1), 32);
         assert_eq!(sampled_backlog(0, 3_000).remaining_capacity(Long, 50), 100, "no deliveries left the lane");
         assert_eq!(sampled_backlog(MAX_LANE_BACKLOG, MAX_LANE_BACKLOG).remaining_capacity(Long, 50), 0);
     }
