@@ -1,5 +1,7 @@
 //! Real servers that share one store, with helpers for sending them requests.
 
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use anyhow::Result;
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
@@ -16,13 +18,14 @@ pub(super) struct Nodes {
     pub installation: Installation,
     /// Peak resident memory recorded up to the last kill, in MiB.
     peak_resident_mib: f64,
+    request_count: AtomicU32,
 }
 
 impl Nodes {
     /// Starts one node with the default configuration, except for the store and the relay.
     pub(super) async fn start(server_binary: &Program, store: StoreKind, relay_address: &str) -> Result<Self> {
         let installation = Installation::start(server_binary, store, &provider_config(relay_address), &[]).await?;
-        Ok(Self { installation, peak_resident_mib: 0.0 })
+        Ok(Self { installation, peak_resident_mib: 0.0, request_count: AtomicU32::new(0) })
     }
 
     /// Kills the older node with `kill -9` and starts a replacement.
@@ -51,7 +54,9 @@ impl Nodes {
     }
 
     pub(super) async fn post(&self, path: &str, body: &Value, expected_status: &str) -> Result<Value> {
-        self.send_request(&build_post_request(path, "sale", &body.to_string()), expected_status).await
+        // A second pause under the same key would be a repeat, and would do nothing.
+        let key = self.request_count.fetch_add(1, Ordering::Relaxed).to_string();
+        self.send_request(&build_post_request(path, &key, &body.to_string()), expected_status).await
     }
 
     pub(super) async fn put_csv(&self, path: &str, csv: &str) -> Result<Value> {
