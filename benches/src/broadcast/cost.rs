@@ -1,4 +1,4 @@
-//! Measures what one email of a broadcast costs, with a stored HTML template, against the same email sent over HTTP.
+//! Measures what one email of a broadcast or to a topic costs, with a stored HTML template, against the same email sent over HTTP.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -12,12 +12,14 @@ use super::nodes::Nodes;
 use super::relay::Relay;
 use crate::http_load::{CONNECTIONS, HttpLoad, build_post_request};
 use crate::installation::Installation;
+use crate::people::import;
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
 use crate::requests::receipt_request;
 use crate::sampling::{per_item, per_second, wait_for_count};
 use crate::stores::StoreKind;
 use crate::templates::{RECEIPT_COPY_NAME, publish_receipt_copy};
+use crate::workflows::node::subscribe;
 
 const MAX_EMAILS: usize = 30_000;
 /// The slow relay gets this many times fewer emails.
@@ -26,10 +28,17 @@ const SLOW_RELAY_DIVISOR: usize = 15;
 const COOLDOWN_DELAY: Duration = Duration::from_millis(300);
 
 #[derive(Clone, Copy)]
+enum Source {
+    Http,
+    Broadcast,
+    Topic,
+}
+
+#[derive(Clone, Copy)]
 struct Sample {
     count: usize,
     class: &'static str,
-    is_broadcast: bool,
+    source: Source,
     is_relay_slow: bool,
 }
 
@@ -42,7 +51,7 @@ struct Cost {
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.backlog.min(MAX_EMAILS);
-    let broadcast = Sample { count, class: "marketing", is_broadcast: true, is_relay_slow: false };
+    let broadcast = Sample { count, class: "marketing", source: Source::Broadcast, is_relay_slow: false };
     let label = |subject: &str| format!("email of a broadcast, {}: {subject}", plan.store.name());
     let mut rate = ReportRow::informational(&label("rate"), "emails/s").with_baseline("HTTP");
     let mut cpu = ReportRow::lower_is_better(&label("CPU time"), "µs", 0.7, 0.5).with_baseline("HTTP");
@@ -50,8 +59,11 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     let mut scripts = ReportRow::lower_is_better(&label("scripts"), "calls", 0.5, 0.3);
     let mut slow_scripts = ReportRow::lower_is_better(&label("scripts, 20 ms relay"), "calls", 2.0, 1.5);
     let mut required_scripts = ReportRow::informational(&label("scripts, at least once"), "calls");
+    let topic_label = |subject: &str| format!("email to a topic, {}: {subject}", plan.store.name());
+    let mut topic_cpu = ReportRow::informational(&topic_label("CPU time"), "µs").with_baseline("HTTP");
+    let mut topic_scripts = ReportRow::informational(&topic_label("scripts"), "calls");
     for _ in 0..plan.rounds {
-        let over_http = run(plan, Sample { is_broadcast: false, ..broadcast }).await?;
+        let over_http = run(plan, Sample { source: Source::Http, ..broadcast }).await?;
         let instant = run(plan, broadcast).await?;
         let slow = Sample { count: count.div_ceil(SLOW_RELAY_DIVISOR), is_relay_slow: true, ..broadcast };
         let slow = run(plan, slow).await?;
@@ -61,10 +73,13 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         scripts.rounds.push((instant.script_calls, 1.0));
         slow_scripts.rounds.push((slow.script_calls, 1.0));
         required_scripts.rounds.push((run(plan, Sample { class: "receipt", ..broadcast }).await?.script_calls, 1.0));
+        let topic = run(plan, Sample { source: Source::Topic, ..broadcast }).await?;
+        topic_cpu.rounds.push((topic.cpu_micros, over_http.cpu_micros));
+        topic_scripts.rounds.push((topic.script_calls, 1.0));
     }
-    report.add([rate, cpu, slow_rate]);
+    report.add([rate, cpu, slow_rate, topic_cpu]);
     if matches!(plan.store, StoreKind::Redis) {
-        report.add([scripts, slow_scripts, required_scripts]);
+        report.add([scripts, slow_scripts, required_scripts, topic_scripts]);
     }
     Ok(())
 }
@@ -78,7 +93,11 @@ async fn run(plan: &BenchPlan, sample: Sample) -> Result<Cost> {
     let relay_task = tokio::spawn(relay.clone().listen(listener));
     let installation = &nodes.installation;
     publish_receipt_copy(&mut installation.connect().await?).await?;
-    let load = if sample.is_broadcast { upload_broadcast(&nodes, sample).await? } else { requests(&nodes, sample) };
+    let load = match sample.source {
+        Source::Http => requests(&nodes, sample),
+        Source::Broadcast => upload_broadcast(&nodes, sample).await?,
+        Source::Topic => fill_topic(&nodes, sample).await?,
+    };
 
     let scripts_before = script_calls(installation).await?;
     let cpu_before = installation.cpu_time()?;
@@ -133,4 +152,14 @@ async fn upload_broadcast(nodes: &Nodes, sample: Sample) -> Result<HttpLoad> {
     csv.extend((0..sample.count).map(|number| format!("row{number}@example.com,A-{number}\n")));
     nodes.put_csv(&format!("{path}/audience"), &csv).await?;
     Ok(load_of(nodes, vec![build_post_request(&format!("{path}/start"), "sale", "{}")]))
+}
+
+/// Returns the request that notifies the topic.
+async fn fill_topic(nodes: &Nodes, sample: Sample) -> Result<HttpLoad> {
+    let profile = |number| json!({"email": format!("row{number}@example.com")});
+    import(nodes.installation.address(), sample.count, profile).await?;
+    subscribe(&mut nodes.installation.connect().await?, "customers", 0..sample.count).await?;
+    let data = receipt_request(RECEIPT_COPY_NAME, 0)["data"].take();
+    let body = json!({"class": sample.class, "channels": ["email"], "template": RECEIPT_COPY_NAME, "data": data});
+    Ok(load_of(nodes, vec![build_post_request("/v1/topics/customers/notifications", "sale", &body.to_string())]))
 }

@@ -88,7 +88,8 @@ impl BroadcastBench {
             ReportRow::lower_is_better("login code during a broadcast, 20 ms relay: p99", "ms", 10.0, 2.0)
                 .with_baseline("idle");
         let mut full_speed_row =
-            ReportRow::informational("login code during a broadcast, instant relay: p99", "ms").with_baseline("idle");
+            ReportRow::lower_is_better("login code during a broadcast, instant relay: p99", "ms", 10.0, 2.0)
+                .with_baseline("idle");
         let code_count = plan.scaled(CODES_PER_SAMPLE);
         for round in 0..plan.rounds {
             let idle_p99 = self.code_latency_p99(nodes, code_count).await?;

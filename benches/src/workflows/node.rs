@@ -77,11 +77,7 @@ impl WorkflowNode {
     }
 
     pub(super) async fn subscribe(&mut self, topic: &str, recipients: Range<usize>) -> Result<()> {
-        for start in recipients.clone().step_by(SUBSCRIBERS_PER_REQUEST) {
-            let ids: Vec<_> = (start..recipients.end.min(start + SUBSCRIBERS_PER_REQUEST)).map(recipient_id).collect();
-            self.client.post(&format!("/v1/topics/{topic}/subscribers"), &json!({"add": ids})).await?;
-        }
-        Ok(())
+        subscribe(&mut self.client, topic, recipients).await
     }
 
     /// Triggers a workflow for a topic, with `key` as both idempotency key and cancel key. Returns the trigger's id.
@@ -120,6 +116,14 @@ impl WorkflowNode {
 /// Stores an email address for each of `count` recipients.
 pub(crate) async fn store_recipients(address: &str, count: usize) -> Result<()> {
     store_profiles(address, count, email_profile).await
+}
+
+pub(crate) async fn subscribe(client: &mut ApiClient, topic: &str, recipients: Range<usize>) -> Result<()> {
+    for start in recipients.clone().step_by(SUBSCRIBERS_PER_REQUEST) {
+        let ids: Vec<_> = (start..recipients.end.min(start + SUBSCRIBERS_PER_REQUEST)).map(recipient_id).collect();
+        client.post(&format!("/v1/topics/{topic}/subscribers"), &json!({"add": ids})).await?;
+    }
+    Ok(())
 }
 
 pub(crate) fn email_profile(number: usize) -> Value {
