@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use belfry_accept::recent_renders;
-use belfry_api::request::budget::BodyBudget;
-use belfry_api::request::rate_limit::CurrentRateLimit;
+use belfry_api::state::body_budget::BodyBudget;
+use belfry_api::state::rate_limit::CurrentRateLimit;
 use belfry_api::{ApiLimits, Deps, Drain};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;

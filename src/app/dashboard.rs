@@ -8,7 +8,7 @@ use belfry_admin::drill::DrillProcess;
 use belfry_admin::sso::{IdentityProvider, Sso};
 use belfry_admin::sso_claims::ClaimRules;
 use belfry_admin::{Admin, AdminDeps, NodeServices, StoreInfo};
-use belfry_api::api_keys::secret::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
+use belfry_api::key_format::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_core::message::RenderedContent;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;

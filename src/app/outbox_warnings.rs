@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use belfry_api::api_keys::secret::LIVE_ENVIRONMENT;
+use belfry_api::key_format::LIVE_ENVIRONMENT;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_workflows::definitions::WorkflowFolder;

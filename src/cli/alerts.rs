@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use belfry_admin::alerts::AlertPlan;
-use belfry_api::settings::Section;
+use belfry_api::settings_host::Section;
 use belfry_cli::client::{Client, ServerArgs};
 use belfry_cli::exit::{CommandError, Exit};
 use belfry_cli::settings;

@@ -1,11 +1,11 @@
 //! The `keys` command: manages API keys through the API while a server has the store open, otherwise directly in the
 //! store.
 
-use belfry_api::api_keys::secret::{
+use belfry_api::api_keys::{ApiKeyList, CreatedKey, KeyView};
+use belfry_api::key_format::{
     INVALID_SAME_AS_MESSAGE, KEY_EXISTS_MESSAGE, LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES,
     TEST_ENVIRONMENT, environment_error, extract_random_bytes, name_error,
 };
-use belfry_api::api_keys::{ApiKeyList, CreatedKey, KeyView};
 use belfry_cli::client::{Client, ServerArgs};
 use belfry_cli::exit::{CommandError, Exit};
 use belfry_cli::terminal::{Colour, Format, format_table, print, print_json};

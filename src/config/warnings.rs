@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use belfry_api::api_keys::secret::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
+use belfry_api::key_format::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_domain::ChannelKind;
 
 use super::{Config, Origin, StoreKind, class};

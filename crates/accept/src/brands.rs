@@ -1,22 +1,16 @@
-//! Loads the brands that requests name, and chooses the brand whose values are stored (frozen) with a notification.
-//! Loading happens before validation, which does no I/O. A duplicate request is recognised even if the brand has
-//! changed since.
+//! Loads the brands that requests name. Loading happens before validation, which does no I/O. A duplicate request is
+//! recognised even if the brand has changed since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use belfry_core::brand::{self, Brand, DEFAULT_BRAND};
 use belfry_core::ports::StoreError;
-use belfry_directory::brands::UNKNOWN_BRAND;
-use belfry_domain::ChannelKind;
 use belfry_request::caller::Caller;
-use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::RawJson;
 use futures::{StreamExt as _, stream};
 
-use super::loader::ReferenceLoader;
-use super::request::NewNotification;
-use super::submission::{AddressSlot, ValidationContext};
+use crate::loader::ReferenceLoader;
 
 /// Number of brands read concurrently.
 const MAX_CONCURRENT_READS: usize = 32;
@@ -65,37 +59,4 @@ impl ReferenceLoader {
         }
         Ok(LoadedBrands(brands))
     }
-}
-
-/// Returns the brand to store with the notification, and checks its senders for the channels in `slots`. Problems that
-/// depend on stored brands or on the configuration are marked transient, so that a retry of an accepted request is
-/// still answered as a duplicate.
-pub(super) fn read_brand(
-    request: &mut NewNotification<'_>,
-    context: ValidationContext<'_>,
-    slots: &[AddressSlot],
-    problems: &mut Problems,
-) -> Option<Box<Brand>> {
-    let id = match request.brand.is_present() {
-        true => Some(request.brand.take(problems)?),
-        false => None,
-    };
-    let Some(brand) = context.request_context.brands.get(id.as_deref()) else {
-        if id.is_some() {
-            problems.add_transient(FieldProblem::new("/brand", UNKNOWN_BRAND));
-        }
-        return None;
-    };
-    // Checked again here, because the operator may have withdrawn a sender since the brand was stored.
-    let (senders, tenant) = (&context.policy.senders, &context.request_context.caller.tenant);
-    let uses_channel = |channel: ChannelKind| slots.iter().any(|slot| slot.channel == channel);
-    let sender_errors = [
-        ("from", uses_channel(ChannelKind::Email).then(|| senders.email_error(tenant, brand)).flatten()),
-        ("sms_from", uses_channel(ChannelKind::Sms).then(|| senders.sms_error(tenant, brand)).flatten()),
-    ];
-    for (field, error) in sender_errors.into_iter().filter_map(|(field, error)| Some((field, error?))) {
-        let detail = format!("cannot be used: the `{field}` of brand {} {error}", brand.id);
-        problems.add_transient(FieldProblem::new("/brand", detail));
-    }
-    Some(Box::new(brand.frozen()))
 }

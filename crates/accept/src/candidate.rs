@@ -7,7 +7,7 @@ use belfry_domain::{DeliveryId, Lane, NotificationId, UnixMs};
 use belfry_request::fields::FieldProblem;
 use belfry_request::warnings::Warnings;
 
-use super::submission::Refusal;
+use super::refusal::Refusal;
 
 /// A request that has been parsed and planned, or refused, but not yet accepted.
 #[derive(Debug)]

@@ -21,7 +21,7 @@ use belfry_templates::RenderRules;
 use belfry_templates::inputs::{RecipientLinks, RenderInputs};
 use belfry_templates::tracking::{Tracking, add_tracking};
 
-use super::submission::AddressSlot;
+use super::address_slot::AddressSlot;
 
 /// How long the link in an email can change preferences. Unsubscribing never expires, because it must still work for
 /// someone who finds the email years later.

@@ -18,7 +18,8 @@ use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, U
 use belfry_request::address;
 use belfry_request::caller::Caller;
 
-use super::submission::{Submission, device_scope};
+use super::address_slot::device_scope;
+use super::submission::Submission;
 
 /// How long a call may take to reach the phone if the request has no `expires_at`. Later, the caller has hung up.
 const CALL_EXPIRY: Duration = Duration::from_secs(20);

@@ -1,17 +1,15 @@
 //! The rules for `to.app`, `to.activity` and `badge_from`. A notification that uses one is stored with
-//! [`PushFormat::V3`], which version 0.3 cannot read. Also leaves browsers out of a push that they would not display.
+//! [`PushFormat::V3`], which version 0.3 cannot read.
 
 use belfry_core::message::{PushType, RenderedContent};
 use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::ChannelKind;
-use belfry_domain::notification::ChannelSkipReason;
-use belfry_request::fields::{FieldProblem, ProblemKind};
+use belfry_request::fields::FieldProblem;
 use belfry_templates::inputs::Destinations;
 use belfry_templates::push::PushFormat;
 
 use crate::address_slot::AddressSlot;
 use crate::push_types::TokenSelection;
-use crate::submission::Submission;
 
 /// Applies `to.app`, `to.activity` and the push type to the devices that the request itself lists.
 pub(crate) fn with_selected_devices(mut to: Destinations, tokens: &mut TokenSelection) -> Destinations {
@@ -56,29 +54,4 @@ pub(crate) fn check_addressing(to: &Destinations, message: &RenderedContent) -> 
     }
     (settings.has_unread_badge && to.recipient.is_none())
         .then(|| FieldProblem::new("/to/recipient", "is required for a push with `badge_from`"))
-}
-
-/// Whether this is a web push that displays nothing. Safari unsubscribes a site after three of those.
-pub(crate) fn is_hidden_in_browser(slot: &AddressSlot, message: &RenderedContent) -> bool {
-    slot.channel == ChannelKind::WebPush
-        && matches!(message, RenderedContent::Push { settings, .. } if settings.push_type == PushType::Background)
-}
-
-/// Removes the browsers from a submission. If nothing is left, returns the problem of a recipient without a device.
-pub(crate) fn leave_out_browsers(submission: &mut Submission<'_>, format: &FormatGate) -> Option<FieldProblem> {
-    for index in (0..submission.slots.len()).rev() {
-        if submission.slots[index].channel == ChannelKind::WebPush {
-            submission.slots.remove(index);
-            submission.content_hashes.remove(index);
-            if index < submission.messages.len() {
-                submission.messages.remove(index);
-            }
-        }
-    }
-    // The note alone is no reason to raise the format.
-    if format.is_known_to_allow(StoreFormat::V0_4) {
-        submission.skipped_channels.insert(ChannelKind::WebPush.name().to_owned(), ChannelSkipReason::Unsupported);
-    }
-    let detail = "has only browsers, which get no push that displays nothing; give the push a title or a body";
-    submission.slots.is_empty().then(|| FieldProblem::new("/to", detail).with_kind(ProblemKind::MissingAddress))
 }

@@ -1,6 +1,8 @@
 //! Keeps the messages that were rendered at accept for their first attempt, which usually follows within milliseconds.
 //! Rendering is pure, so a message that is missing here is rendered again with the same result.
 
+mod packed_render;
+
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,7 +13,7 @@ use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Delivery, DeliveryId, Notification};
 
-use super::packed_render::{Dictionary, PackedRender, encode};
+use self::packed_render::{Dictionary, PackedRender, encode};
 
 const MAX_TOTAL_BYTES: usize = 8 * 1024 * 1024;
 /// Messages are compressed once the cache has this much. The few hundred emails that a fan-out keeps queued take less.

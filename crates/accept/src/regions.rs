@@ -6,7 +6,7 @@ use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
 
-use super::submission::Refusal;
+use super::refusal::Refusal;
 
 /// Returns a refusal if the request belongs to another region.
 pub(super) fn other_region_refusal(regions: &Regions, caller: &Caller, request: &Node<'_>) -> Option<Refusal> {

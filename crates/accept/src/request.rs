@@ -6,10 +6,14 @@ use belfry_request::object::{Field, RequestObject as _, request};
 use belfry_request::recipient::RecipientRequest;
 use belfry_request::rules::{self, Reader, Rule};
 
-use super::channels::named_channels;
+use super::channel_names::named_channels;
 use super::inline::{Content, ParsedContent};
-use super::send_window::{SendAt, send_at};
-use super::submission::{MAX_METADATA_BYTES, MAX_NAME_CHARS};
+use super::send_at::{SendAt, send_at};
+
+/// Maximum size of the metadata, as canonical JSON.
+pub const MAX_METADATA_BYTES: usize = 4096;
+/// Maximum length of `scope`, `reference`, `group`, `unique` and `collapse`, in characters.
+pub const MAX_NAME_CHARS: usize = 255;
 
 request! {
     /// A request to send one notification to one recipient. Give either `template` or `content`, not both.

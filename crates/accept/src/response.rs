@@ -13,7 +13,7 @@ use belfry_request::warnings::Warnings;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::submission::Refusal;
+use super::refusal::Refusal;
 
 /// The outcome of one request.
 #[derive(Clone, Debug)]

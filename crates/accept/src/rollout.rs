@@ -18,7 +18,7 @@ use super::address_slot::AddressSlot;
 use super::channels::is_missing_address;
 use super::content_check::ContentCheck;
 use super::push_types::inline_push_type;
-use super::submission::Refusal;
+use super::refusal::Refusal;
 
 /// Returns the newest rules that every running node knows, because any of them may render the message. Version
 /// 0.3 cannot read a message with newer rules than its own, so those also wait until a rollback is no longer possible.

@@ -1,9 +1,13 @@
 //! Validates a request for one notification. The result is checked, typed and resolved, so nothing later reads the
 //! caller's JSON again. A rejection lists every invalid field at once.
 
+mod brand;
+mod browsers;
+mod categories;
+mod provider_limits;
+mod tracking;
 mod validator;
-
-use std::time::Duration;
+pub(crate) mod warnings;
 
 use belfry_core::brand::Brand;
 use belfry_core::category::CategoryStore;
@@ -15,7 +19,6 @@ use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::{Collapse, SkippedChannels};
 use belfry_domain::{ChannelKind, Class, NotificationId, UnixMs};
 use belfry_request::caller::DASHBOARD_USER_PREFIX;
-use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
 use belfry_request::recipient::ParsedRecipient;
 use belfry_request::warnings::Warnings;
@@ -26,20 +29,15 @@ use belfry_templates::people::People;
 use futures::future::BoxFuture;
 
 pub(super) use self::validator::{find_problems, validate_in_any_region};
-pub use super::address_slot::{AddressSlot, device_scope};
-use super::content_check::ContentCheck;
-use super::links::{LinkContext, LinkSealer};
-use super::push;
-use super::stored_recipients::RequestContext;
+use crate::address_slot::AddressSlot;
+use crate::content_check::ContentCheck;
+use crate::links::{LinkContext, LinkSealer};
+use crate::push;
+use crate::refusal::Refusal;
+use crate::stored_recipients::RequestContext;
 
 /// Maximum number of deliveries per notification.
 pub const MAX_DELIVERIES: usize = 50;
-/// Maximum size of the metadata, as canonical JSON.
-pub const MAX_METADATA_BYTES: usize = 4096;
-/// How far in the future `send_at` may be.
-pub const MAX_SCHEDULE_AHEAD: Duration = Duration::from_secs(90 * 24 * 3600);
-/// Maximum length of `scope`, `reference`, `group`, `unique` and `collapse`, in characters.
-pub const MAX_NAME_CHARS: usize = 255;
 
 /// Everything that a request is validated against.
 #[derive(Clone, Copy)]
@@ -180,25 +178,6 @@ pub struct Submission<'a> {
     pub warnings: Warnings,
 }
 
-/// Why a request is rejected.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
-    /// The request is valid but so old that it can no longer be distinguished from a duplicate.
-    pub too_old: bool,
-    /// The rejection depends only on the current time or configuration. The request may have been accepted earlier, and
-    /// is then an ordinary duplicate.
-    pub transient: bool,
-    pub errors: Vec<FieldProblem>,
-}
-
-impl Refusal {
-    /// Whether validation timed out. The request is not invalid, and may be accepted later.
-    #[must_use]
-    pub fn is_timeout(&self) -> bool {
-        self.errors.iter().any(|problem| problem.timed_out) && super::unreadable::subject(&self.errors).is_none()
-    }
-}
-
 /// Validates one request. `extra_member` names a member that is allowed but is not part of the request (a batch item's
 /// `key`).
 ///
@@ -210,14 +189,14 @@ pub(super) async fn validate_request<'a>(
     context: ValidationContext<'a>,
 ) -> Result<Submission<'a>, Refusal> {
     if let Some(refusal) =
-        super::regions::other_region_refusal(&context.policy.regions, context.request_context.caller, node)
+        crate::regions::other_region_refusal(&context.policy.regions, context.request_context.caller, node)
     {
         return Err(refusal);
     }
     // Boxed, because the future holds the whole parsed request, and would be copied with each caller's.
     Box::pin(async {
         let mut submission = validate_in_any_region(node, extra_member, context).await?;
-        submission.inputs.tracking = super::tracking::decide(&submission, &context).await;
+        submission.inputs.tracking = tracking::decide(&submission, &context).await;
         Ok(submission)
     })
     .await

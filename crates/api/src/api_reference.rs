@@ -43,3 +43,8 @@ pub(crate) async fn viewer_script(request_headers: HeaderMap) -> Response {
         (headers, Body::from_stream(Compression::Gzip.decompress(VIEWER_GZIP))).into_response()
     }
 }
+
+/// Serves the committed document, which a test compares with [`crate::document`].
+pub(crate) async fn serve_document() -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], include_str!("../../../docs/openapi.json")).into_response()
+}

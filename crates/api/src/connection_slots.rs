@@ -19,13 +19,13 @@ const MIN_SPARE_TIME: Duration = Duration::from_millis(250);
 
 /// Request extension: no slot became free, so the request must be refused.
 #[derive(Clone, Copy)]
-pub(super) struct NoSlot;
+pub(crate) struct NoSlot;
 
 /// Response extension: the stream budget counts this connection, so it needs no slot. It closes after the response.
 #[derive(Clone, Copy)]
 pub(crate) struct CountedAsStream;
 
-pub(super) struct ConnectionSlots {
+pub(crate) struct ConnectionSlots {
     regular: Arc<Semaphore>,
     spare: Arc<Semaphore>,
     spare_count: usize,
@@ -86,7 +86,7 @@ struct SlotState {
     used_at: Instant,
 }
 
-pub(super) struct ConnectionSlot {
+pub(crate) struct ConnectionSlot {
     slots: Arc<ConnectionSlots>,
     state: Mutex<SlotState>,
 }

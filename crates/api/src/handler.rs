@@ -3,32 +3,15 @@
 //!
 //! The erased handler also runs the middleware, because each axum layer would clone and box that chain per request.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use axum::Router;
 use axum::extract::Request;
 use axum::handler::Handler;
-use axum::response::{IntoResponse as _, Response};
-use axum::routing::{MethodFilter, MethodRouter};
-use belfry_admin::Admin;
+use axum::response::Response;
 use futures::future::BoxFuture;
 
-use crate::problem::{Code, Problem};
-use crate::routes::Route;
-use crate::server::observe::observe;
 use crate::state::SharedApi;
 
 pub type ResponseFuture = BoxFuture<'static, Response>;
 pub(crate) type ErasedHandler = Box<dyn Fn(Request, SharedApi) -> ResponseFuture + Send + Sync>;
-
-/// What the dashboard adds to the API.
-pub struct Dashboard {
-    pub admin: Arc<Admin>,
-    pub routes: &'static [Route],
-    /// Runs around the handler of every route, after the checks that are common to all requests.
-    pub middleware: fn(SharedApi, Arc<Admin>, Request, &'static Route) -> ResponseFuture,
-}
 
 /// An async function whose arguments are the extractors `T`.
 pub trait ApiHandler<T>: Handler<T, SharedApi, Future = ResponseFuture> {}
@@ -37,68 +20,4 @@ impl<T, H: Handler<T, SharedApi, Future = ResponseFuture>> ApiHandler<T> for H {
 
 pub(crate) fn erase<T>(handler: impl ApiHandler<T>) -> ErasedHandler {
     Box::new(move |request, api| handler.clone().call(request, api))
-}
-
-pub(crate) fn build_router(routes: Vec<&'static Route>, api: SharedApi) -> Router {
-    let mut by_path: BTreeMap<&str, MethodRouter<SharedApi>> = BTreeMap::new();
-    for route in routes {
-        let filter = MethodFilter::try_from(route.method.clone()).expect("a route has a standard method");
-        let methods = by_path
-            .remove(route.path.as_str())
-            .unwrap_or_else(|| MethodRouter::new().fallback(Endpoint::WrongMethod(route)));
-        by_path.insert(&route.path, methods.on(filter, Endpoint::Route(route)));
-    }
-    let router = by_path.into_iter().fold(Router::new(), |router, (path, methods)| router.route(path, methods));
-    router.fallback(Endpoint::NotFound).with_state(api)
-}
-
-/// What a request was routed to.
-#[derive(Clone, Copy)]
-pub(crate) enum Endpoint {
-    Route(&'static Route),
-    /// Holds another route with the requested path.
-    WrongMethod(&'static Route),
-    NotFound,
-}
-
-impl Endpoint {
-    /// Returns a route with the requested path.
-    pub(crate) const fn matched_route(self) -> Option<&'static Route> {
-        match self {
-            Self::Route(route) | Self::WrongMethod(route) => Some(route),
-            Self::NotFound => None,
-        }
-    }
-
-    /// Returns the accepted query parameters, or `None` if the query string is not validated.
-    pub(crate) fn query_parameters(self) -> Option<&'static [&'static str]> {
-        match self {
-            Self::Route(route) => route.query_parameters,
-            Self::WrongMethod(route) => route.query_parameters.and(Some(&[])),
-            Self::NotFound => None,
-        }
-    }
-
-    pub(crate) fn run(self, api: &SharedApi, request: Request) -> ResponseFuture {
-        match (self, &api.dashboard) {
-            (Self::Route(route), Some(Dashboard { admin, middleware, .. })) => {
-                middleware(Arc::clone(api), Arc::clone(admin), request, route)
-            }
-            (Self::Route(route), None) => route.run(api, request),
-            (Self::WrongMethod(_), _) => refuse(Code::MethodNotAllowed, "This path does not support this method."),
-            (Self::NotFound, _) => refuse(Code::NotFound, "No endpoint exists at this path."),
-        }
-    }
-}
-
-fn refuse(code: Code, detail: &'static str) -> ResponseFuture {
-    Box::pin(async move { Problem::new(code, detail).into_response() })
-}
-
-impl Handler<(), SharedApi> for Endpoint {
-    type Future = ResponseFuture;
-
-    fn call(self, request: Request, api: SharedApi) -> ResponseFuture {
-        Box::pin(observe(api, request, self))
-    }
 }

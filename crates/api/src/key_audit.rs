@@ -83,7 +83,7 @@ impl FromRequestParts<SharedApi> for KeyAudit {
         let user_can_operate = has_permission(DashboardPermission::Operate);
         let user_is_admin = has_permission(DashboardPermission::Administer);
         let user = session.map(|session| session.name.clone());
-        let admin = api.dashboard.as_ref().map(|dashboard| Arc::clone(&dashboard.admin));
+        let admin = api.admin.clone();
         let session_summary = parts.extensions.get::<AuditSummary>().cloned();
         let action = format!("{} {}", parts.method, parts.uri.path());
         Ok(Self { admin, action, user, user_can_operate, user_is_admin, session_summary })

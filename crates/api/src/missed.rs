@@ -11,7 +11,7 @@ use belfry_request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::ListProblems;
+use crate::annotations::ListProblems;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};
 use crate::request::query::QueryParams;

@@ -5,8 +5,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use tokio::sync::Notify;
 
-use crate::notifications::run_blocking;
-use crate::problem::Problem;
+use crate::problem::{Code, Problem};
 
 #[derive(Default)]
 struct WakeSignal(Notify);
@@ -32,4 +31,12 @@ pub async fn poll_on_blocking_pool<T: Send + 'static>(
         }
         signal.0.notified().await;
     }
+}
+
+pub(super) async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .unwrap_or_else(|_| Err(Problem::new(Code::Internal, "Failed to process the request.")))
 }

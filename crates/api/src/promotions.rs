@@ -11,10 +11,11 @@ use belfry_promotions::{
 use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS, Problems};
 use futures::TryFutureExt as _;
 
-use crate::api_keys::{can_manage, secret};
+use crate::annotations::{BodyProblems, PromotionProblems};
+use crate::api_keys::can_manage;
 use crate::key_audit::KeyAudit;
+use crate::key_format;
 use crate::offload::poll_on_blocking_pool;
-use crate::openapi::{BodyProblems, PromotionProblems};
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin, CanEditTemplates, Permission as _};
@@ -127,7 +128,7 @@ async fn run(
 fn validate(api: &Api, request: NewPromotion, problems: &mut Problems) -> Option<([String; 2], NewPromotion)> {
     let names = [request.from.clone()?, request.to.clone()?];
     for (pointer, name) in ["/from", "/to"].into_iter().zip(&names) {
-        if secret::environment_error(name, &(api.deps.environments)()).is_some() {
+        if key_format::environment_error(name, &(api.deps.environments)()).is_some() {
             problems.add(pointer, "must be live, test or a configured environment");
         }
     }

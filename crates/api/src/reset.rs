@@ -8,8 +8,8 @@ use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
 use belfry_request::caller::Caller;
 
+use crate::annotations::ResetProblems;
 use crate::key_audit::KeyAudit;
-use crate::openapi::ResetProblems;
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanSend};

@@ -6,23 +6,8 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::{IntoResponseParts, ResponseParts};
 use belfry_request::warnings::Warnings;
 
-use crate::notifications::view::Taken;
-
 /// Adds one header line for each warning. A handler returns `(WarningHeaders(warnings), response)`.
 pub struct WarningHeaders(pub Warnings);
-
-impl WarningHeaders {
-    /// Collects the warnings about accepted notifications.
-    pub fn of<'a>(notifications: impl IntoIterator<Item = &'a Taken>) -> Self {
-        let mut warnings = Warnings::default();
-        for notification in notifications {
-            if let Taken::Receipt(receipt) = notification {
-                warnings.merge(receipt.warnings.clone());
-            }
-        }
-        Self(warnings)
-    }
-}
 
 impl IntoResponseParts for WarningHeaders {
     type Error = Infallible;

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use belfry_api::notifications::timeline::TimelineEntryView;
-use belfry_api::notifications::view::{DeliveryView, NotificationView};
-use belfry_api::workflows::run_view::SendingStep;
+use belfry_api::notifications::view::{DeliveryView, NotificationView, SendingStep};
 use belfry_domain::lane::is_outbox;
 use belfry_domain::plural;
 use clap::Args;

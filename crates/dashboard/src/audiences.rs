@@ -3,9 +3,9 @@
 use axum::Json;
 use axum::extract::{Extension, State};
 use belfry_admin::users::{DashboardPermission, Session};
-use belfry_api::notifications::Id;
 use belfry_api::problem::Problem;
 use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::request::path::Id;
 use belfry_api::state::SharedApi;
 use belfry_domain::{BroadcastId, ChannelKind};
 use belfry_request::address;

@@ -33,8 +33,8 @@ use std::sync::Arc;
 use axum::{Extension, Json, Router};
 use belfry_admin::Admin;
 use belfry_api::Deps;
-use belfry_api::handler::Dashboard;
 use belfry_api::problem::Problem;
+use belfry_api::server::router::Dashboard;
 
 pub use self::routes::ROUTES;
 

@@ -10,14 +10,14 @@ use axum::response::{IntoResponse, Response};
 use belfry_admin::Admin;
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
-use belfry_api::api_keys::secret;
 use belfry_api::broadcasts::MAX_CREATE_BYTES;
 use belfry_api::key_audit::{AuditSummary, PendingAudit};
+use belfry_api::key_format;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::body::{MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES};
-use belfry_api::request::budget::BodySender;
 use belfry_api::routes::Route;
 use belfry_api::state::SharedApi;
+use belfry_api::state::body_budget::BodySender;
 use belfry_api::templates::MAX_TEMPLATE_BODY_BYTES;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::text;
@@ -133,7 +133,7 @@ async fn audit_key_denial(api: &SharedApi, admin: &Admin, bearer: &HeaderValue, 
 
 /// Records duplicate and rejected send requests for the dashboard, by API key.
 fn record_send_outcome(admin: &Admin, route: &str, bearer: &HeaderValue, response: &Response) {
-    let sender_key_id = || secret::public_id(&secret::hash(token_of(bearer)));
+    let sender_key_id = || key_format::public_id(&key_format::hash(token_of(bearer)));
     if response.headers().contains_key("idempotency-replayed") {
         admin.record_duplicate(&sender_key_id());
     }
@@ -170,7 +170,8 @@ fn authorize(
         .find(|grant| parts.method == route.method && session.permissions.contains(&grant.permission));
     let is_audited = grant.ok_or("Your role does not allow this action.")?.is_audited;
     if (is_audited || parts.method != Method::GET)
-        && header_text(&parts.headers, "belfry-csrf").map(secret::hash) != Some(secret::hash(&session.csrf_token))
+        && header_text(&parts.headers, "belfry-csrf").map(key_format::hash)
+            != Some(key_format::hash(&session.csrf_token))
     {
         return Err("The Belfry-Csrf header does not match this session. Reload the page.");
     }
@@ -285,11 +286,11 @@ fn audit_summary(body: Value) -> String {
 /// authorised the request.
 fn session_key(api: &SharedApi, session: &Session, owner: &str) -> Option<ApiKey> {
     let (tenant, environment) = owner.split_once('/')?;
-    let is_valid_owner = secret::name_error(tenant).is_none()
-        && secret::environment_error(environment, &(api.deps.environments)()).is_none();
+    let is_valid_owner = key_format::name_error(tenant).is_none()
+        && key_format::environment_error(environment, &(api.deps.environments)()).is_none();
     // The id appears in logs and user names may be email addresses, so drop the domain.
     let id =
-        format!("{DASHBOARD_USER_PREFIX}{}~{}", session.name.split('@').next()?, &secret::hash(&session.name)[..4]);
+        format!("{DASHBOARD_USER_PREFIX}{}~{}", session.name.split('@').next()?, &key_format::hash(&session.name)[..4]);
     is_valid_owner.then(|| ApiKey {
         hash: id.clone(),
         id,

@@ -13,8 +13,8 @@ use belfry_admin::invitations::Invitee;
 use belfry_admin::login::{BROWSER_TOKEN_TTL, LoginRequester, LoginResult, PasswordProof};
 use belfry_admin::logs::{DeniedActor, LogLine};
 use belfry_admin::users::{Role, SESSION_TTL, Session, UserChange, is_valid_user_name};
-use belfry_api::api_keys::secret;
 use belfry_api::key_audit::PendingAudit;
+use belfry_api::key_format;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanAdmin};
 use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
@@ -149,7 +149,7 @@ async fn verify_password(
 /// Returns the name of the cookie that marks a browser as previously used for sign-in. The name is per user, because
 /// several users may share a browser.
 fn known_browser_cookie_name(user_name: &str) -> String {
-    format!("belfry_known_{}=", &secret::hash(user_name)[..8])
+    format!("belfry_known_{}=", &key_format::hash(user_name)[..8])
 }
 
 fn known_browser_cookie(cookies: Cookies, user_name: &str, browser_token: &str) -> String {

@@ -4,7 +4,7 @@ mod timing;
 
 use std::collections::BTreeSet;
 
-use belfry_accept::channels::parse_channel;
+use belfry_accept::channel_names::parse_channel;
 use belfry_accept::content_check::ContentCheck;
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::Owner;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_admin::settings::{StoredSettings, Values};
-use belfry_api::settings::views::{SenderCheck, SettingForm, SettingView, SettingWarning};
-use belfry_api::settings::{ChangeError, EntryKey, SettingsHost};
+use belfry_api::settings_host::views::{SenderCheck, SettingForm, SettingView, SettingWarning};
+use belfry_api::settings_host::{ChangeError, EntryKey, SettingsHost};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::RolloutMonitor as _;
 use belfry_request::fields::FieldProblem;

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use belfry_api::settings::views::{DnsRecord, DnsRecordCheck, DnsStatus, SenderCheck};
+use belfry_api::settings_host::views::{DnsRecord, DnsRecordCheck, DnsStatus, SenderCheck};
 use futures::future::join_all;
 
 use super::dns;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use belfry_api::settings::Section;
-use belfry_api::settings::views::SettingWarning;
+use belfry_api::settings_host::Section;
+use belfry_api::settings_host::views::SettingWarning;
 use belfry_cli::client::{Client, ServerArgs};
 use belfry_cli::settings::{check_provider, fetch};
 

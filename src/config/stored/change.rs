@@ -1,8 +1,8 @@
 //! Turns a request to write or delete one entry into the settings to store.
 
 use belfry_admin::settings::{MAX_BYTES, StoredSettings, Values};
-use belfry_api::api_keys::secret::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
-use belfry_api::settings::{ChangeError, EntryKey, Section};
+use belfry_api::key_format::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
+use belfry_api::settings_host::{ChangeError, EntryKey, Section};
 use belfry_core::text::file::trim_lines;
 use belfry_providers::web_push::vapid;
 use belfry_request::fields::FieldProblem;

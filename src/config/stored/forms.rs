@@ -1,8 +1,8 @@
 //! Describes the keys that can be stored, for the dashboard's forms. They come from the commented examples in the
 //! defaults file, as the configuration reference does.
 
-use belfry_api::settings::views::{FieldType, SettingField, SettingForm};
-use belfry_api::settings::{EntryKey, Section};
+use belfry_api::settings_host::views::{FieldType, SettingField, SettingForm};
+use belfry_api::settings_host::{EntryKey, Section};
 use belfry_domain::ChannelKind;
 use toml::Value;
 

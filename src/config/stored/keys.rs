@@ -2,7 +2,7 @@
 //! names a file, uses the machine's cloud credentials or relaxes an address check.
 
 use belfry_admin::settings::Values;
-use belfry_api::settings::Section;
+use belfry_api::settings_host::Section;
 use serde_json::Value;
 
 use crate::config::reader::unknown_key_message;

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use belfry_admin::settings::{StoredSettings, Values};
-use belfry_api::api_keys::secret::LIVE_ENVIRONMENT;
-use belfry_api::settings::{EntryKey, Section};
+use belfry_api::key_format::LIVE_ENVIRONMENT;
+use belfry_api::settings_host::{EntryKey, Section};
 use belfry_core::policy::held::HeldMessages;
 use belfry_domain::ChannelKind;
 use figment::value::{Dict, Value};

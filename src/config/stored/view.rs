@@ -4,8 +4,8 @@ use std::any::Any;
 use std::collections::BTreeMap;
 
 use belfry_admin::settings::{StoredSettings, Values};
-use belfry_api::settings::views::{DnsRecord, SettingView};
-use belfry_api::settings::{EntryKey, Section};
+use belfry_api::settings_host::views::{DnsRecord, SettingView};
+use belfry_api::settings_host::{EntryKey, Section};
 use belfry_domain::ChannelKind;
 use belfry_email::domain_keys::dns_value;
 use belfry_providers::web_push::config::WebPushConfig;

@@ -1,7 +1,7 @@
 //! Comparison of a sender's DNS records with the published ones.
 
 use belfry::app::settings::sender_check::compare;
-use belfry_api::settings::views::{DnsRecord, DnsStatus};
+use belfry_api::settings_host::views::{DnsRecord, DnsStatus};
 
 fn status_of(purpose: &str, value: &str, published: &[&str]) -> DnsStatus {
     let record = DnsRecord { purpose: purpose.into(), kind: "TXT".into(), name: String::new(), value: value.into() };

@@ -1,6 +1,6 @@
 //! Fuzzes short strings that have their own grammar.
 
-use belfry_api::api_keys::secret;
+use belfry_api::key_format;
 use belfry_api::request::headers;
 use belfry_core::crypto::links::{self, LinkPayload, SealingKey};
 use belfry_core::crypto::mail_mark::{DeliveryMark, MarkKey};
@@ -67,7 +67,7 @@ fn request_headers() {
         key.is_ok()
             | traceparent.is_some()
             | headers::accepts_json(&header_map)
-            | value.to_str().is_ok_and(secret::is_well_formed)
+            | value.to_str().is_ok_and(key_format::is_well_formed)
     });
 }
 

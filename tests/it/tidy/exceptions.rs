@@ -22,7 +22,7 @@ impl Exception {
 }
 
 pub(super) const EXCEPTIONS: &[Exception] = &[
-    Exception::new(Rule::RouteWithoutMiddleware, "crates/api/src/handler.rs", "it registers the route table"),
+    Exception::new(Rule::RouteWithoutMiddleware, "crates/api/src/server/router.rs", "it registers the route table"),
     Exception::new(Rule::RouteWithoutMiddleware, "crates/api/src/server/startup.rs", "this router has its own layer"),
     Exception::new(
         Rule::SleepInTest,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use belfry_core::message::RenderedContent;
 use lz4_flex::block::{compress_with_dict, decompress_with_dict};
 
-use super::recent_renders::HashedMessage;
+use crate::recent_renders::HashedMessage;
 
 /// An earlier result of [`encode`].
 pub(super) type Dictionary = Arc<[u8]>;

@@ -18,7 +18,7 @@ use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, StepContext};
 use belfry_request::phone;
 
-use super::IntakeService;
+use crate::IntakeService;
 
 /// Timeout for the consent lookup during an accept.
 const CONSENT_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);

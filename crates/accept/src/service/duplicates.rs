@@ -11,8 +11,9 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
 use belfry_request::caller::Caller;
 
-use super::response::{AcceptOutcome, Receipt, Remembered};
-use super::{Candidate, IntakeService};
+use crate::Candidate;
+use crate::IntakeService;
+use crate::response::{AcceptOutcome, Receipt, Remembered};
 
 /// What the store holds for a notification id.
 #[expect(clippy::large_enum_variant, reason = "`Created` is the usual case, so a box would cost every send")]

@@ -8,8 +8,9 @@ use belfry_domain::Delivery;
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 
-use super::submission::Refusal;
-use super::{Candidate, IntakeService};
+use crate::Candidate;
+use crate::IntakeService;
+use crate::refusal::Refusal;
 
 /// Generations are random, so this one does not match an endpoint that is registered later under the same name.
 const REMOVED_GENERATION: u64 = 0;

@@ -1,5 +1,13 @@
 //! The interface of the accept path, and the state behind it.
 
+mod admission;
+mod digest_slots;
+mod duplicates;
+mod endpoint_binding;
+pub(crate) mod prepare;
+mod slack;
+mod store;
+
 use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
@@ -19,14 +27,15 @@ use belfry_request::json::Node;
 use belfry_request::warnings::Warnings;
 use belfry_templates::people::People;
 
-use super::content_check::ContentCheck;
-use super::links::LinkSealer;
-use super::plan::{Arrival, PlanContext};
-use super::recent_renders::RecentRenders;
-use super::response::AcceptOutcome;
-use super::stored_recipients::RequestContext;
-use super::submission::{Submission, ValidationContext};
-use super::{Candidate, DerivedIntent};
+use crate::Candidate;
+use crate::DerivedIntent;
+use crate::content_check::ContentCheck;
+use crate::links::LinkSealer;
+use crate::plan::{Arrival, PlanContext};
+use crate::recent_renders::RecentRenders;
+use crate::response::AcceptOutcome;
+use crate::stored_recipients::RequestContext;
+use crate::submission::{Submission, ValidationContext};
 
 /// The entry point for new notifications: prepares requests, detects duplicates and stores the rest.
 #[async_trait]

@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use belfry_core::policy::{Policy, Route};
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::{NewNotification, Owner};
 use belfry_core::store_format::StoreFormat;
+use belfry_directory::categories::find_class;
 use belfry_domain::notification::{Fingerprint, WorkflowOrigin};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::workflow::Waiter;
@@ -19,11 +20,15 @@ use belfry_templates::cells::Cells;
 use belfry_templates::inputs::RelayedHeaders;
 use belfry_templates::people::{People, sample_recipient};
 
-use super::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries, plan_notification};
-use super::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
-use super::stored_recipients::RequestContext;
-use super::submission::{Refusal, Submission, ValidationContext, find_problems, validate_request};
-use super::{Candidate, IntakeService, rollout};
+use crate::Candidate;
+use crate::IntakeService;
+use crate::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries, plan_notification};
+use crate::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
+use crate::refusal::Refusal;
+use crate::rollout;
+use crate::stored_recipients::RequestContext;
+use crate::submission::{Submission, ValidationContext, find_problems, validate_request};
+use crate::unreadable;
 
 /// Where a request that Belfry has built comes from, which decides its id.
 pub enum DerivedIntent<'a> {
@@ -102,6 +107,15 @@ impl IntakeService {
             candidate.refuse(problem);
         }
         candidate
+    }
+
+    /// Returns the class in which the business keys of a category are unique, even after its deletion.
+    async fn business_key_class(&self, owner: &Owner, category: &str) -> Result<String, FieldProblem> {
+        let categories = self.directory.categories.all(owner).await.map_err(|_| unreadable::category())?;
+        match categories.find(category) {
+            Some(category) => Ok(category.class.clone()),
+            None => find_class(&categories, &(self.platform.policy)(), None, category, false),
+        }
     }
 
     /// Prepares the notification that a schedule sends at time `slot`. The id derives only from the owner, the

@@ -3,21 +3,13 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use belfry_core::message::{Address, RenderedContent};
 use belfry_core::ports::StoreError;
 use belfry_core::slack::connections::{ConnectionRef, Connections};
-use belfry_core::slack::{ADDRESS_PREFIX, MAX_TEXT_CHARS};
 use belfry_request::fields::FieldProblem;
 
-use super::submission::Refusal;
-use super::{Candidate, IntakeService};
-
-/// Returns an error message if the message is for Slack, which would refuse or truncate its text.
-pub(super) fn text_error(message: &RenderedContent, address: &Address) -> Option<String> {
-    let RenderedContent::Chat { text, .. } = message else { return None };
-    (address.0.starts_with(ADDRESS_PREFIX) && !(1..=MAX_TEXT_CHARS).contains(&text.trim().chars().count()))
-        .then(|| format!("must have a text of 1 to {MAX_TEXT_CHARS} characters for Slack"))
-}
+use crate::Candidate;
+use crate::IntakeService;
+use crate::refusal::Refusal;
 
 impl IntakeService {
     /// Refuses a Slack address in `to.chat` that its brand cannot reach. A stored destination only fails its own

@@ -10,9 +10,13 @@ use belfry_core::store_rules::collapse::shared_collapse_groups_of;
 use belfry_domain::NotificationId;
 use belfry_request::caller::Caller;
 
-use super::duplicates::{IntentSummary, StoredIntent};
-use super::response::AcceptOutcome;
-use super::{Candidate, IntakeService, rollout, unreadable, warnings};
+use crate::Candidate;
+use crate::IntakeService;
+use crate::response::AcceptOutcome;
+use crate::rollout;
+use crate::service::duplicates::{IntentSummary, StoredIntent};
+use crate::submission::warnings;
+use crate::unreadable;
 
 /// What the store holds under one id of a batch.
 struct BatchEntry {

@@ -1,12 +1,14 @@
 //! Finds content that a provider cannot send, so that the request is refused instead of failing later.
 
-use belfry_core::message::RenderedContent;
+use belfry_core::message::{Address, RenderedContent};
 use belfry_core::policy::Route;
 use belfry_core::policy::routing::RouteSubject;
+use belfry_core::slack::{ADDRESS_PREFIX, MAX_TEXT_CHARS};
 use belfry_request::fields::FieldProblem;
 use belfry_templates::inputs::RenderInputs;
 
-use super::submission::{AddressSlot, ValidationContext};
+use crate::address_slot::AddressSlot;
+use crate::submission::ValidationContext;
 
 /// Checks that every provider on the message's route can send the message, because weighted routing or failover may
 /// choose any of them. An email for the outbox has no such limits. If they differ by content or country, one provider is
@@ -21,7 +23,7 @@ pub(super) fn check_content(
     let pointer = if inputs.source.template_ref().is_some() { "/template" } else { "/content" };
     let refuse = |detail: String| Err(FieldProblem::new(pointer, detail));
     if !slot.channel.fails_over() {
-        return super::slack::text_error(message, &slot.address).map_or(Ok(Vec::new()), refuse);
+        return slack_text_error(message, &slot.address).map_or(Ok(Vec::new()), refuse);
     }
     let (policy, caller) = (context.policy, context.request_context.caller);
     let brand = inputs.brand.as_ref().map(|brand| brand.id.as_str());
@@ -46,4 +48,11 @@ pub(super) fn check_content(
     detail
         .filter(|_| slot.channel.uses_phone() || policy.may_send(slot.channel, &caller.environment, &slot.address.0))
         .map_or(Ok(capable), refuse)
+}
+
+/// Returns an error message if the message is for Slack, which would refuse or truncate its text.
+fn slack_text_error(message: &RenderedContent, address: &Address) -> Option<String> {
+    let RenderedContent::Chat { text, .. } = message else { return None };
+    (address.0.starts_with(ADDRESS_PREFIX) && !(1..=MAX_TEXT_CHARS).contains(&text.trim().chars().count()))
+        .then(|| format!("must have a text of 1 to {MAX_TEXT_CHARS} characters for Slack"))
 }

@@ -6,7 +6,7 @@ use belfry_domain::ChannelKind;
 use belfry_domain::engagement::is_trackable_class;
 use belfry_templates::tracking::Tracking;
 
-use super::submission::{Submission, ValidationContext};
+use crate::submission::{Submission, ValidationContext};
 
 pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationContext<'_>) -> Option<Box<Tracking>> {
     let Submission { class, category, inputs, slots, .. } = submission;

@@ -20,16 +20,15 @@ use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, Destinations, 
 use belfry_templates::push::PushFormat;
 use serde_json::value::RawValue;
 
-use super::{MAX_DELIVERIES, Refusal, Submission, ValidationContext};
+use super::brand::read_brand;
+use super::{MAX_DELIVERIES, Submission, ValidationContext, browsers, categories, provider_limits, warnings};
 use crate::address_slot::{AddressSlot, device_scope, slot_pointer};
 use crate::inline::{self, ParsedContent};
 use crate::push_types::{TokenSelection, rendered_push_type};
+use crate::refusal::Refusal;
 use crate::request::NewNotification;
 use crate::stored_recipients::channels_left_to_profile;
-use crate::{
-    brands, categories, channels, digest_items, provider_limits, push, recent_renders, rollout, send_window,
-    unreadable, warnings,
-};
+use crate::{channels, digest_items, push, recent_renders, rollout, send_window, unreadable};
 
 /// Validates one request, regardless of the region it belongs to.
 pub(crate) async fn validate_in_any_region<'a>(
@@ -119,7 +118,7 @@ async fn validate_once<'a>(
     profile_channels.retain(|channel| selection.channels.contains(channel));
     let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
     validator.check_sender(source.as_ref(), &slots);
-    let brand = brands::read_brand(&mut validator.request, context, &slots, &mut validator.problems);
+    let brand = read_brand(&mut validator.request, context, &slots, &mut validator.problems);
     let scope = validator.request.scope.take(&mut validator.problems);
     let reference = validator.request.reference.take(&mut validator.problems);
     let group = validator.request.group.take(&mut validator.problems);
@@ -244,7 +243,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             warnings::check_placeholders(&submission.inputs.source, &mut submission.warnings);
         }
         if self.is_hidden_in_browsers
-            && let Some(problem) = push::leave_out_browsers(&mut submission, self.context.format)
+            && let Some(problem) = browsers::leave_out_browsers(&mut submission, self.context.format)
         {
             return Err(Refusal { too_old: false, transient: true, errors: vec![problem] });
         }
@@ -330,7 +329,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         let mut message_bytes = 0;
         let mut inspect = |index: usize, message: RenderedContent| {
             has_unread_badge |= matches!(&message, RenderedContent::Push { settings, .. } if settings.has_unread_badge);
-            self.is_hidden_in_browsers |= push::is_hidden_in_browser(&slots[index], &message);
+            self.is_hidden_in_browsers |= browsers::is_hidden_in_browser(&slots[index], &message);
             let channel = slots[index].channel;
             self.push_types.extend(rendered_push_type(channel, &message).map(|push_type| (channel, push_type)));
             unsupported_problem = unsupported_problem.take().or_else(|| push::check_addressing(&inputs.to, &message));

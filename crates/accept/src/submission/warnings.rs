@@ -9,13 +9,13 @@ use belfry_domain::{ChannelKind, State};
 use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_templates::inputs::{ContentSource, RenderInputs};
 
-use super::submission::ValidationContext;
+use crate::submission::ValidationContext;
 
 /// In either encoding, an SMS segment holds at least this many bytes of the text's UTF-8.
 const MIN_SEGMENT_BYTES: usize = 67;
 
 /// Warns about an SMS that exceeds `max_segments`, which is the same for all providers of a route.
-pub(super) fn check_sms_length(
+pub(crate) fn check_sms_length(
     context: &ValidationContext<'_>,
     class: &str,
     inputs: &RenderInputs,
@@ -40,7 +40,7 @@ pub(super) fn check_sms_length(
 }
 
 /// Warns about template syntax in inline content.
-pub(super) fn check_placeholders(source: &ContentSource, warnings: &mut Warnings) {
+pub(crate) fn check_placeholders(source: &ContentSource, warnings: &mut Warnings) {
     let ContentSource::Inline(content) = source else { return };
     let texts = [&content.subject, &content.text, &content.html, &content.sms].into_iter().flatten();
     let mut parts = texts.map(String::as_str).chain(content.push.iter().map(|push| push.get()));
@@ -53,7 +53,7 @@ pub(super) fn check_placeholders(source: &ContentSource, warnings: &mut Warnings
 }
 
 /// Warns if a required message is suppressed on every channel. A copy to somebody else does not reach the recipient.
-pub(super) fn check_suppressed(planned: &NewNotification, policy: &PolicySource, warnings: &mut Warnings) {
+pub(crate) fn check_suppressed(planned: &NewNotification, policy: &PolicySource, warnings: &mut Warnings) {
     let mut deliveries = planned.deliveries.iter();
     if deliveries.all(|delivery| delivery.state == State::Suppressed || delivery.is_cc_or_bcc())
         && policy().classes.get(&planned.notification.class).is_some_and(|class| class.required)
@@ -68,7 +68,7 @@ pub(super) fn check_suppressed(planned: &NewNotification, policy: &PolicySource,
 }
 
 /// Warns if a batch has more messages for a provider than its rate limit allows before the last of them expires.
-pub(super) fn check_rate_limits(batch: &[NewNotification], policy: &Policy, warnings: &mut Warnings) {
+pub(crate) fn check_rate_limits(batch: &[NewNotification], policy: &Policy, warnings: &mut Warnings) {
     for (name, plan) in policy.providers.iter().filter_map(|(name, provider)| Some((name, provider.pace.as_ref()?))) {
         // A later stage of an escalation is usually not needed.
         let deliveries = batch.iter().flat_map(|planned| &planned.deliveries).filter(|delivery| {

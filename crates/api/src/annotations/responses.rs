@@ -17,7 +17,7 @@ const WARNING_HEADER: &str = "Belfry-Warning";
 
 /// Replaces an operation's problem responses with references. A name lists the problem codes, as in
 /// `invalid-key_reused`, and ends in `.metered` if the response has the rate limit headers.
-pub(super) fn move_to_components(operation: &mut Operation, components: &mut Components) {
+pub(crate) fn move_to_components(operation: &mut Operation, components: &mut Components) {
     for entry in operation.responses.responses.values_mut() {
         let RefOr::T(response) = entry else { continue };
         let name = response.extensions.as_mut().and_then(|extensions| extensions.remove(NAME_EXTENSION));
@@ -31,7 +31,7 @@ pub(super) fn move_to_components(operation: &mut Operation, components: &mut Com
 }
 
 /// Adds the `Belfry-Warning` header to an operation's successful responses.
-pub(super) fn add_warning_header(operation: &mut Operation) {
+pub(crate) fn add_warning_header(operation: &mut Operation) {
     for (status, response) in &mut operation.responses.responses {
         if let RefOr::T(response) = response
             && status.starts_with('2')
@@ -42,7 +42,7 @@ pub(super) fn add_warning_header(operation: &mut Operation) {
     }
 }
 
-pub(super) fn declare_shared_headers(components: &mut Components) {
+pub(crate) fn declare_shared_headers(components: &mut Components) {
     let codes = Vec::from_iter(WarningCode::ALL.iter().map(|code| code.name())).join("`, `");
     let description = format!(
         "The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: \
@@ -57,7 +57,7 @@ pub(super) fn declare_shared_headers(components: &mut Components) {
 
 /// Adds the rate limit headers to the responses of a rate-limited operation, except to errors that occur before the key
 /// is checked.
-pub(super) fn add_rate_limit_headers(operation: &mut Operation) {
+pub(crate) fn add_rate_limit_headers(operation: &mut Operation) {
     let rate_limited_status = Code::RateLimited.status().as_u16().to_string();
     if !operation.responses.responses.contains_key(&rate_limited_status) {
         return;
@@ -86,7 +86,7 @@ const RATE_LIMIT_HEADERS: [(&str, &str); 2] = [
 ];
 
 /// Builds one response per HTTP status, listing the problem codes that have that status.
-pub(super) fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Response>> {
+pub(crate) fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Response>> {
     let mut by_status: BTreeMap<u16, Vec<Code>> = BTreeMap::new();
     for code in codes {
         by_status.entry(code.status().as_u16()).or_default().push(*code);
@@ -112,7 +112,7 @@ pub(super) fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Respon
     by_status.into_iter().map(|(status, codes)| (status.to_string(), build_response(&codes))).collect()
 }
 
-pub(super) fn text_header(description: &str) -> Header {
+pub(crate) fn text_header(description: &str) -> Header {
     let mut header = Header::new(ObjectBuilder::new().schema_type(Type::String));
     header.description = Some(description.into());
     header

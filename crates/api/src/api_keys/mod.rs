@@ -4,10 +4,9 @@
 //! key manages only its own tenant and environment, because a `test` key must never lead to real sending. Keys outside
 //! the scope are treated as nonexistent.
 
-pub mod secret;
-
 use std::str::FromStr;
 
+use crate::key_format::{self, LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
@@ -20,17 +19,17 @@ use belfry_request::object::request;
 use belfry_request::rules::{Reader, Rule};
 use belfry_request::schema::Kind;
 use belfry_request::{closed_sets, rules};
-use secret::{LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::notifications::{Id, mark_replayed};
-use crate::openapi::{BodyProblems, ListProblems, ReadProblems};
+use crate::annotations::{BodyProblems, ListProblems, ReadProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
 use crate::problem::Problem;
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
+use crate::request::headers::mark_replayed;
+use crate::request::path::Id;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::state::{Api, SharedApi};
 
@@ -297,11 +296,11 @@ async fn random_bytes_from_existing_key(
     if !caller_key.is_operator {
         return Err(invalid("requires an operator key"));
     }
-    let random_bytes = secret::extract_random_bytes(existing_key, &new_key.environment)
-        .ok_or_else(|| invalid(secret::INVALID_SAME_AS_MESSAGE))?;
-    let stored = api.call_store("by_hash", api.deps.api_keys.find_key_by_hash(&secret::hash(existing_key))).await?;
+    let random_bytes = key_format::extract_random_bytes(existing_key, &new_key.environment)
+        .ok_or_else(|| invalid(key_format::INVALID_SAME_AS_MESSAGE))?;
+    let stored = api.call_store("by_hash", api.deps.api_keys.find_key_by_hash(&key_format::hash(existing_key))).await?;
     if attempt.select(api, "existed", stored.is_some()).await? {
-        return Err(invalid(secret::KEY_EXISTS_MESSAGE));
+        return Err(invalid(key_format::KEY_EXISTS_MESSAGE));
     }
     Ok(random_bytes)
 }

@@ -17,12 +17,12 @@ use belfry_domain::{ChannelKind, Key};
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::warnings::{WarningCode, Warnings};
 
+use crate::annotations::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, PreconditionProblems};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, PreconditionProblems};
 use crate::paging::{NOT_FROM_RESPONSE, Page, Pager, page};
+use crate::precondition::{Precondition, Tagged, etag_header};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, CanSend, Permission};
-use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::state::SharedApi;
 use crate::warnings::WarningHeaders;
 

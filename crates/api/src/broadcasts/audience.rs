@@ -14,11 +14,11 @@ use belfry_tables::{OPTION_NAMES, Options};
 
 use super::broadcast_error_problem;
 use super::view::AudienceUploadView;
-use crate::notifications::Id;
-use crate::openapi::AudienceProblems;
+use crate::annotations::AudienceProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, is_json, parse_json};
+use crate::request::path::Id;
 use crate::request::query::QueryParams;
 use crate::request::upload::StreamedBody;
 use crate::state::{Api, SharedApi};

@@ -22,15 +22,15 @@ use belfry_service::broadcasts::request::NewBroadcast;
 use belfry_service::broadcasts::{BroadcastCommand, CreateBroadcastOutcome};
 use view::{BroadcastList, BroadcastView, PreviewView};
 
-use crate::notifications::stored_content::StoredContent;
-use crate::notifications::{Id, mark_replayed};
-use crate::openapi::{BroadcastProblems, ListProblems, NewBroadcastProblems, PreviewProblems, ReadProblems};
+use crate::annotations::{BroadcastProblems, ListProblems, NewBroadcastProblems, PreviewProblems, ReadProblems};
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::request::headers::{KeyHeader, idempotency_key};
+use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed};
+use crate::request::path::Id;
 use crate::state::{Api, SharedApi};
+use crate::stored_content::StoredContent;
 use crate::warnings::WarningHeaders;
 
 /// Maximum size of a create request. It is small because the content is combined with many rows in memory at once.

@@ -8,11 +8,11 @@ use belfry_service::broadcasts::results::BroadcastResults;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::notifications::Id;
-use crate::openapi::ReadProblems;
+use crate::annotations::ReadProblems;
 use crate::paging::{CURSOR_PARAMETER, NOT_FROM_ENDPOINT, NextPage};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanReadOrSend};
+use crate::request::path::Id;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::state::SharedApi;
 

@@ -18,7 +18,7 @@ use belfry_tables::{ConsentValue, RowQuestion};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::closed_sets;
+use crate::annotations::closed_sets;
 use crate::paging::NextPage;
 
 /// The current state of a broadcast.

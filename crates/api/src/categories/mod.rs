@@ -12,13 +12,13 @@ use belfry_directory::views::CategoryView;
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::warnings::{WarningCode, Warnings};
 
+use crate::annotations::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, PreconditionProblems};
 use crate::brands::CanReadBrands;
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, PreconditionProblems};
 use crate::paging::{Page, page};
+use crate::precondition::{Precondition, Tagged, etag_header};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates};
-use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::state::SharedApi;
 use crate::warnings::WarningHeaders;
 

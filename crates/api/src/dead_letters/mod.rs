@@ -18,11 +18,11 @@ use belfry_service::dead_letters::{DeadLetter, DeadLetterCursor, DeadLetterFilte
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::notifications::Id;
-use crate::openapi::{DeadLetterProblems, ListProblems, ReadProblems};
+use crate::annotations::{DeadLetterProblems, ListProblems, ReadProblems};
 use crate::paging::{NOT_FROM_PAGE, Page, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
+use crate::request::path::Id;
 use crate::request::query::QueryParams;
 use crate::state::SharedApi;
 

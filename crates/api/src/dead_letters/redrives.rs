@@ -19,11 +19,11 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{parse_channel, parse_kind};
-use crate::notifications::Id;
-use crate::openapi::{DeadLetterProblems, ListProblems, ReadProblems, RedriveProblems};
+use crate::annotations::{DeadLetterProblems, ListProblems, ReadProblems, RedriveProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::headers::{KeyHeader, idempotency_key};
+use crate::request::path::Id;
 use crate::state::SharedApi;
 
 const DEFAULT_RATE: u32 = 100;

@@ -7,7 +7,7 @@ use belfry_request::object::request;
 use belfry_service::dead_letters::DeadLetter;
 
 use super::{DeadLetterPage, DeadLetterView};
-use crate::openapi::BodyProblems;
+use crate::annotations::BodyProblems;
 use crate::paging::{NOT_FROM_PAGE, Page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};

@@ -13,14 +13,14 @@ use belfry_request::fields::FieldProblem;
 use belfry_request::object::request;
 use belfry_service::deliveries::ActionOutcome;
 
+use crate::annotations::DeliveryActionProblems;
 use crate::notifications::view::{DeliveryView, DetailLevel};
-use crate::notifications::{Id, mark_replayed};
-use crate::openapi::DeliveryActionProblems;
+use crate::notifications::wait_context;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
-use crate::request::headers::{KeyHeader, idempotency_key};
-use crate::restore::wait_context;
+use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed};
+use crate::request::path::Id;
 use crate::state::SharedApi;
 
 request! {

@@ -6,9 +6,9 @@ use belfry_domain::DeliveryId;
 use belfry_request::object::request;
 use belfry_service::deliveries::seen::SeenResult;
 
-use crate::notifications::Id;
-use crate::openapi::SeenProblems;
+use crate::annotations::SeenProblems;
 use crate::problem::{Code, Problem};
+use crate::request::path::Id;
 use crate::state::SharedApi;
 
 /// Maximum body size in bytes; the body is a JSON object with a token and a flag.

@@ -5,7 +5,7 @@ pub(crate) mod links;
 use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
-use belfry_accept::submission::MAX_NAME_CHARS;
+use belfry_accept::request::MAX_NAME_CHARS;
 use belfry_admin::outcomes::TimeRange;
 use belfry_admin::outcomes::funnels::{FunnelQuery, FunnelReport};
 use belfry_core::observe::funnels::Funnel;
@@ -14,7 +14,7 @@ use belfry_request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::ListProblems;
+use crate::annotations::ListProblems;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};
 use crate::request::query::QueryParams;

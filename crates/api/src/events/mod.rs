@@ -13,11 +13,11 @@ use belfry_request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::notifications::Id;
-use crate::openapi::{ListProblems, ReadProblems};
+use crate::annotations::{ListProblems, ReadProblems};
 use crate::problem::Problem;
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
+use crate::request::path::Id;
 use crate::state::SharedApi;
 
 #[derive(Serialize, ToSchema)]

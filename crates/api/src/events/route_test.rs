@@ -19,10 +19,10 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::notifications::Id;
-use crate::openapi::CancelProblems;
+use crate::annotations::CancelProblems;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanAdmin};
+use crate::request::path::Id;
 use crate::state::SharedApi;
 
 request! {

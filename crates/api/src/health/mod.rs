@@ -18,9 +18,9 @@ use belfry_service::pauses::describe_pause_target;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::OpsProblems;
-use crate::restore::current_hold_time;
+use crate::annotations::OpsProblems;
 use crate::state::SharedApi;
+use crate::state::hold_cache::current_hold_time;
 
 /// Maximum number of pauses that are listed individually.
 const MAX_LISTED_PAUSES: usize = 8;

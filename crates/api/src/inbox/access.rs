@@ -10,9 +10,9 @@ use belfry_domain::{Key, UnixMs};
 use belfry_inbox::Filter;
 
 use super::record_inboxes;
-use crate::notifications::Id;
 use crate::problem::Problem;
 use crate::request::auth::Permission;
+use crate::request::path::Id;
 use crate::request::recipient_auth::{KeyOrToken, OwnInbox, other_app_problem, other_brand_problem};
 use crate::state::{Api, SharedApi};
 

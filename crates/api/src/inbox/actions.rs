@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 use super::access::InboxAccess;
 use super::filters::{self, MAX_LIST_CHARS, MAX_NAME_CHARS};
 use super::{Unread, parse_message_id, record_inboxes};
-use crate::openapi::InboxProblems;
+use crate::annotations::InboxProblems;
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
 use crate::request::auth::CanSend;

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 
 use super::access::InboxAccess;
 use super::{GROUP_FILTERS, record_inboxes};
-use crate::openapi::InboxProblems;
+use crate::annotations::InboxProblems;
 use crate::problem::Problem;
 use crate::request::auth::CanReadOrSend;
 use crate::request::query::QueryParams;

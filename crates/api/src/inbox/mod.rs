@@ -2,7 +2,6 @@
 
 mod access;
 pub(crate) mod actions;
-pub(crate) mod budget;
 pub(crate) mod filters;
 pub(crate) mod stream;
 pub(crate) mod withdrawal;
@@ -25,13 +24,13 @@ use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use self::access::InboxAccess;
-use crate::notifications::Id;
-use crate::openapi::{InboxProblems, closed_sets};
+use crate::annotations::{InboxProblems, closed_sets};
 use crate::paging::{NOT_FROM_PAGE, NextPage};
 use crate::problem::{Code, Problem};
 use crate::recipients::token::{issue_token, token_lifetime};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
+use crate::request::path::Id;
 use crate::request::query::{self, QueryParams};
 use crate::state::{Api, SharedApi};
 

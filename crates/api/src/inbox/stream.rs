@@ -13,14 +13,14 @@ use futures::{StreamExt, stream};
 use serde_json::json;
 
 use super::access::InboxAccess;
-use super::budget::StreamPermit;
 use super::{InboxMessage, STREAM_FILTERS, Unread, filters, record_inboxes};
-use crate::openapi::InboxProblems;
+use crate::annotations::InboxProblems;
+use crate::connection_slots::CountedAsStream;
 use crate::problem::{Code, Problem};
 use crate::request::auth::CanReadOrSend;
 use crate::request::query::QueryParams;
-use crate::server::slots::CountedAsStream;
 use crate::state::SharedApi;
+use crate::state::stream_budget::StreamPermit;
 
 /// Clients reconnect after 45 seconds of silence, and some proxies give up after 30.
 const KEEP_ALIVE_SECS: u64 = 25;

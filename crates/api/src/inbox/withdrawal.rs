@@ -19,8 +19,8 @@ use utoipa::ToSchema;
 
 use super::filters::MAX_NAME_CHARS;
 use super::record_inboxes;
+use crate::annotations::InboxProblems;
 use crate::notifications::cancellations::is_zero;
-use crate::openapi::InboxProblems;
 use crate::problem::Problem;
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanSend};

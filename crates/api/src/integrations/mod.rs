@@ -7,11 +7,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Request, State};
-use axum::http::request::Parts;
-use axum::http::{HeaderMap, header};
+use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use belfry_accept::stored_recipients::RequestContext;
 use belfry_accept::templates::LoadedTemplates;
 use belfry_core::policy::integrations::IntegrationTarget;
@@ -25,33 +22,23 @@ use belfry_service::integrations::apprise::AppriseRequest;
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
+use crate::annotations::IntegrationProblems;
+use crate::notifications::into_response_body;
 use crate::notifications::view::Taken;
-use crate::notifications::{Id, into_response_body, run_blocking};
-use crate::offload::poll_on_blocking_pool;
-use crate::openapi::IntegrationProblems;
+use crate::offload::{poll_on_blocking_pool, run_blocking};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanSendBatch};
 use crate::request::body::{MAX_BATCH_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES};
 use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key, traceparent};
+use crate::request::path::Id;
 use crate::request::query::QueryParams;
 use crate::state::{Api, SharedApi};
 use crate::warnings::WarningHeaders;
 
-/// Path prefixes of the integration endpoints.
-const PATH_PREFIXES: [&str; 2] = ["/notify", "/v1/alerts/"];
 pub(super) const PARAMETERS: &[&str] = &["tag", "title", "type", "format"];
 /// Maximum total size of the per-destination copies that are prepared and accepted in one batch. A batch has at least
 /// one copy.
 const MAX_COPY_BATCH_BYTES: usize = 2 * 1024 * 1024;
-
-/// Returns the API key given as the password of `Authorization: Basic`, the only scheme that some integration clients
-/// support. Only applies to integration paths.
-pub(super) fn basic_auth_password(parts: &Parts) -> Option<String> {
-    PATH_PREFIXES.iter().find(|prefix| parts.uri.path().starts_with(*prefix))?;
-    let (scheme, credentials) = parts.headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let credentials = STANDARD.decode(credentials.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
-    Some(String::from_utf8(credentials).ok()?.split_once(':')?.1.to_owned())
-}
 
 /// The result of a request to an integration endpoint.
 #[derive(Serialize, ToSchema)]

@@ -13,8 +13,8 @@ use utoipa::ToSchema;
 
 use super::cancelled_runs::{RunAction, cancel_runs, count_runs, to_cursor, to_run_filter};
 use super::filters::{self, Filter};
-use crate::openapi::BodyProblems;
-use crate::openapi::closed_sets::json_name;
+use crate::annotations::BodyProblems;
+use crate::annotations::closed_sets::json_name;
 use crate::paging::NextPage;
 use crate::problem::Problem;
 use crate::repeats::Attempt;

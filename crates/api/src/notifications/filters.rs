@@ -14,7 +14,7 @@ use belfry_request::rules::{Reader, Rule};
 use belfry_request::schema::Object;
 use belfry_request::{address, instant, phone, rules};
 
-use crate::openapi::closed_sets;
+use crate::annotations::closed_sets;
 use crate::request::query::{QueryParams, decode_cursor};
 use crate::state::Api;
 

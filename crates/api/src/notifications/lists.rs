@@ -14,13 +14,13 @@ use belfry_service::deliveries::search::{search_all_spellings, search_with_addre
 
 use super::filters::{self, Filter};
 use super::view::{DetailLevel, NotificationList, NotificationView};
-use crate::openapi::{BodyProblems, ListProblems, closed_sets};
+use crate::annotations::{BodyProblems, ListProblems, closed_sets};
+use crate::notifications::wait_context;
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
-use crate::restore::wait_context;
 use crate::state::{Api, SharedApi};
 
 /// Maximum number of notifications per page.

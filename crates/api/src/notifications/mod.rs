@@ -5,17 +5,15 @@ mod cancelled_runs;
 pub mod filters;
 pub mod lists;
 mod parsed_body;
-pub(crate) mod stored_content;
 pub mod timeline;
 pub mod view;
 
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{FromRequestParts, Path, Request, State};
-use axum::http::request::Parts;
-use axum::http::{HeaderName, HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
 use belfry_accept::batch::{self, BatchItem, NewBatch};
 use belfry_accept::plan::Arrival;
 use belfry_accept::references::References;
@@ -28,33 +26,22 @@ use belfry_domain::{Delivery, DeliveryId, NotificationId};
 use belfry_request::fields::FieldProblem;
 use belfry_request::object::request;
 use parsed_body::ParsedBody;
-use stored_content::StoredContent;
-use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, NotificationView, Taken};
+use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, NotificationView, Taken, WaitContext};
 
-use crate::offload::poll_on_blocking_pool;
-use crate::openapi::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
+use crate::annotations::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
+use crate::offload::{poll_on_blocking_pool, run_blocking};
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanRead, CanSend, CanSendBatch};
 use crate::request::body::{
     BufferedBody, MAX_BATCH_BYTES, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, parse_json, parse_notification,
 };
-use crate::request::headers::{IDEMPOTENCY_REPLAYED, KeyHeader, idempotency_key, traceparent};
-use crate::restore::wait_context;
-use crate::state::SharedApi;
+use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed, traceparent};
+use crate::request::path::Id;
+use crate::state::hold_cache::current_hold_time;
+use crate::state::{Api, SharedApi};
+use crate::stored_content::StoredContent;
 use crate::warnings::WarningHeaders;
-
-/// Extracts an id from the path. A malformed id gets the same 404 as an unknown one.
-pub struct Id<T>(pub T);
-
-impl<T: std::str::FromStr> FromRequestParts<SharedApi> for Id<T> {
-    type Rejection = Problem;
-
-    async fn from_request_parts(parts: &mut Parts, api: &SharedApi) -> Result<Self, Problem> {
-        let Path(text) = Path::<String>::from_request_parts(parts, api).await.map_err(|_| Problem::not_found())?;
-        text.parse().map(Self).map_err(|_| Problem::not_found())
-    }
-}
 
 /// Send a notification
 ///
@@ -116,14 +103,6 @@ pub async fn send(
     }
 }
 
-pub(super) async fn run_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
-) -> Result<T, Problem> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .unwrap_or_else(|_| Err(Problem::new(Code::Internal, "Failed to process the request.")))
-}
-
 fn accepted_response(notification: Taken, replayed: bool) -> Response {
     let id = match &notification {
         Taken::Receipt(Receipt { id, .. }) => id,
@@ -138,11 +117,6 @@ fn accepted_response(notification: Taken, replayed: bool) -> Response {
         mark_replayed(&mut response);
     }
     response
-}
-
-/// Sets the `Idempotency-Replayed` header, which indicates that the request was a duplicate and changed nothing.
-pub fn mark_replayed(response: &mut Response) {
-    response.headers_mut().insert(HeaderName::from_static(IDEMPOTENCY_REPLAYED), HeaderValue::from_static("true"));
 }
 
 /// Converts the result of accepting a notification to a response body and a flag that is true for a duplicate request.
@@ -370,4 +344,16 @@ pub async fn cancel(
         ended: to_strings(&outcome.ended),
         dead_letters: to_strings(&outcome.dead_letters),
     }))
+}
+
+/// Returns the current hold, circuits, pauses and rate limits, which explain why deliveries are waiting.
+pub async fn wait_context(api: &Api) -> WaitContext {
+    let now = api.deps.clock.now();
+    let (circuits, pauses) = ((api.deps.circuits)(), api.deps.pauses.active_pauses());
+    let policy = (api.deps.policy)();
+    let rate_limits = policy
+        .providers
+        .iter()
+        .filter_map(|(name, provider)| Some((name.clone(), provider.pace.as_ref()?.pace_at(now))));
+    WaitContext { restored_at: current_hold_time(api).await, circuits, pauses, rate_limits: rate_limits.collect(), now }
 }

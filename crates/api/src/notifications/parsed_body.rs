@@ -6,7 +6,7 @@ use std::sync::Arc;
 use belfry_accept::references::References;
 use belfry_request::json::{Node, RawJson};
 
-use super::run_blocking;
+use crate::offload::run_blocking;
 use crate::problem::Problem;
 use crate::request::body::{BodyBytes, BufferedBody};
 

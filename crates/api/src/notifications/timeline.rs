@@ -6,7 +6,7 @@ use belfry_request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::closed_sets;
+use crate::annotations::closed_sets;
 
 /// One event in a delivery's timeline. Which optional fields are present depends on `what`.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]

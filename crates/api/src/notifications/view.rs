@@ -10,19 +10,20 @@ use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::delivery::{State, StateName};
 use belfry_domain::device::SkippedDevice;
-use belfry_domain::notification::NotificationRecord;
+use belfry_domain::notification::{NotificationRecord, WorkflowOrigin};
 use belfry_domain::warm_up::EffectivePace;
 use belfry_domain::{ChannelKind, Delivery, Notification, UnixMs, plural};
 use belfry_request::instant::rfc3339;
+use belfry_request::warnings::Warnings;
 use belfry_service::pauses::{ActivePauses, describe_pause_target};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use super::timeline::TimelineEntryView;
-use crate::openapi::closed_sets;
+use crate::annotations::closed_sets;
 use crate::paging::{Page, page};
-use crate::workflows::run_view::SendingStep;
+use crate::warnings::WarningHeaders;
 
 /// A notification and its current state.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -504,6 +505,46 @@ impl DeliveryView {
             timeline: include_timeline.then(|| delivery.timeline.entries.iter().map(TimelineEntryView::new).collect()),
             timeline_left_out: (include_timeline && delivery.timeline.dropped_count > 0)
                 .then_some(delivery.timeline.dropped_count),
+        }
+    }
+}
+
+impl WarningHeaders {
+    /// Collects the warnings about accepted notifications.
+    pub fn of<'a>(notifications: impl IntoIterator<Item = &'a Taken>) -> Self {
+        let mut warnings = Warnings::default();
+        for notification in notifications {
+            if let Taken::Receipt(receipt) = notification {
+                warnings.merge(receipt.warnings.clone());
+            }
+        }
+        Self(warnings)
+    }
+}
+
+/// The workflow step that created a notification.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SendingStep {
+    /// The workflow's name, or `@topic` for a topic notification.
+    pub name: String,
+    /// The id of the run.
+    pub run: String,
+    pub step: String,
+    /// The step's channels that got no delivery, each with its reason: `no_address`, `no_provider`, `too_large`,
+    /// `render_failed` or `unsupported` (by the provider).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    pub skipped_channels: BTreeMap<String, String>,
+}
+
+impl From<&WorkflowOrigin> for SendingStep {
+    fn from(origin: &WorkflowOrigin) -> Self {
+        let skipped = origin.skipped_channels.iter().map(|(channel, reason)| (channel.clone(), reason.to_string()));
+        Self {
+            name: origin.name.clone(),
+            run: origin.run.to_string(),
+            step: origin.step.clone(),
+            skipped_channels: skipped.collect(),
         }
     }
 }

@@ -4,26 +4,19 @@
 mod contents;
 mod examples;
 mod pages;
-/// The error responses of each kind of endpoint.
-mod problem_sets;
 mod repeats;
-mod responses;
 
-use axum::http::{Method, header};
-use axum::response::IntoResponse;
-use belfry_request::rules::ID_PATTERN;
-use belfry_request::schema::named_schema;
+use axum::http::Method;
 use utoipa::OpenApi as _;
 use utoipa::openapi::path::{Operation, Paths};
-use utoipa::openapi::schema::{AnyOf, ObjectBuilder, Schema, Type};
+use utoipa::openapi::schema::{AnyOf, Schema};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{OpenApi, RefOr};
 
+use crate::annotations::{Identifier, responses};
 use crate::problem::{Code, ErrorBody, ProblemBody};
-use crate::routes::{Operations, ROUTES, Region, Route};
-
-pub use belfry_request::closed_sets;
-pub use problem_sets::*;
+use crate::request::regions::Region;
+use crate::routes::{Operations, ROUTES, Route};
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
@@ -35,16 +28,6 @@ pub use problem_sets::*;
     components(schemas(ProblemBody, ErrorBody, Identifier))
 )]
 struct BaseDocument;
-
-named_schema!(
-    /// A path parameter that the caller chooses: the id of a recipient, device, destination, topic or endpoint.
-    Identifier = |_| ObjectBuilder::new().schema_type(Type::String).pattern(Some(ID_PATTERN)).build()
-);
-
-/// Serves the committed document, which a test compares with [`document`].
-pub(crate) async fn serve_document() -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "application/json")], include_str!("../../../../docs/openapi.json"))
-}
 
 /// Generates `docs/openapi.json`. The server must not call this, or its binary would include every schema's builder.
 #[must_use]

@@ -4,7 +4,7 @@ use utoipa::openapi::path::{Operation, ParameterBuilder, ParameterIn};
 use utoipa::openapi::schema::{ObjectBuilder, Type};
 use utoipa::openapi::{RefOr, Required};
 
-use super::responses::{problem_responses, text_header};
+use crate::annotations::responses::{problem_responses, text_header};
 use crate::problem::Code;
 use crate::repeats::{Repeat, Replay};
 

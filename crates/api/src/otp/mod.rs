@@ -13,13 +13,13 @@ use belfry_service::otp::{CodeHolder, CodeUnavailable, NewCode, binding_text, sc
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::annotations::{BodyProblems, CodeProblems, closed_sets};
+use crate::notifications::into_response_body;
 use crate::notifications::view::Taken;
-use crate::notifications::{into_response_body, mark_replayed};
-use crate::openapi::{BodyProblems, CodeProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
-use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
+use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed, traceparent};
 use crate::state::{SharedApi, needs_upgrade_problem};
 use crate::warnings::WarningHeaders;
 

@@ -18,7 +18,7 @@ use belfry_request::rules::{self, Reader, Rule};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::{BodyProblems, ListProblems, closed_sets};
+use crate::annotations::{BodyProblems, ListProblems, closed_sets};
 use crate::paging::{NOT_FROM_ENDPOINT, Pager};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};

@@ -14,8 +14,8 @@ use belfry_service::pauses::{NewPause, PauseWithCount, limit_reached_message};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::api_keys::secret::LIVE_ENVIRONMENT;
-use crate::openapi::{ListProblems, PathIdProblems, PauseProblems, closed_sets};
+use crate::annotations::{ListProblems, PathIdProblems, PauseProblems, closed_sets};
+use crate::key_format::LIVE_ENVIRONMENT;
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin};

@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 
 use self::access::{PreferenceAccess, brand_parameter};
 use self::view::PreferencesView;
-use crate::openapi::{BodyProblems, ConflictProblems, Identifier, PathIdProblems};
+use crate::annotations::{BodyProblems, ConflictProblems, Identifier, PathIdProblems};
 use crate::problem::Problem;
 use crate::recipients::RecipientPath;
 use crate::repeats::Attempt;

@@ -19,7 +19,7 @@ use utoipa::ToSchema;
 
 use super::access::PreferenceAccess;
 use super::pages::translations::negotiated_title;
-use crate::openapi::closed_sets;
+use crate::annotations::closed_sets;
 
 /// A recipient's stored preferences and their effective result.
 #[derive(Debug, Serialize, ToSchema)]

@@ -23,16 +23,16 @@ use utoipa::ToSchema;
 
 use self::export_position::ExportPosition;
 use self::workflows::{ExportedWorkflowRun, ExportedWorkflowStepData, ExportedWorkflowTrigger};
+use crate::annotations::BodyProblems;
 use crate::inbox::InboxMessage;
 use crate::notifications::view::{DetailLevel, NotificationView, WaitContext};
-use crate::openapi::BodyProblems;
+use crate::notifications::wait_context;
 use crate::paging::NextPage;
 use crate::problem::Problem;
 use crate::recipients::RecipientView;
 use crate::recipients::destinations::DestinationView;
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin};
-use crate::restore::wait_context;
 use crate::state::SharedApi;
 use crate::suppressions::SuppressionView;
 use crate::topics::view::RecipientTopicView;

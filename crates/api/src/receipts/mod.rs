@@ -9,9 +9,9 @@ use belfry_domain::ChannelKind;
 use belfry_service::receipts::opt_outs::{OptOutService, SmsKeyword};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
-use crate::notifications::Id;
-use crate::openapi::ReceiptProblems;
+use crate::annotations::ReceiptProblems;
 use crate::problem::{Code, Problem};
+use crate::request::path::Id;
 use crate::state::{Api, SharedApi};
 
 /// Maximum body size in bytes. It is small because the body is read before its signature is verified. A callback with

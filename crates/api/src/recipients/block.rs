@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::RecipientPath;
-use crate::openapi::{ConflictProblems, Identifier, PathIdProblems};
+use crate::annotations::{ConflictProblems, Identifier, PathIdProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::state::{Api, SharedApi};

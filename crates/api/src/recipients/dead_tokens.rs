@@ -10,7 +10,7 @@ use belfry_request::instant::{self, rfc3339};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::{ListProblems, closed_sets};
+use crate::annotations::{ListProblems, closed_sets};
 use crate::paging::{Page, Pager, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};

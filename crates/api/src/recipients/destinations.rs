@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use super::{RecipientPath, read_two_ids};
-use crate::openapi::{ConflictProblems, Identifier, PathIdLookupProblems, PathIdProblems, closed_sets};
+use crate::annotations::{ConflictProblems, Identifier, PathIdLookupProblems, PathIdProblems, closed_sets};
 use crate::paging::{Page, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{CanReadOrSend, CanSend};

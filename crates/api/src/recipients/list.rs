@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_core::ports::recipients::MAX_RECIPIENT_PAGE_SIZE;
 
 use super::RecipientView;
-use crate::openapi::ListProblems;
+use crate::annotations::ListProblems;
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};

@@ -22,7 +22,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{RecipientPath, RecipientView, upsert_status};
-use crate::openapi::{ConflictProblems, Identifier};
+use crate::annotations::{ConflictProblems, Identifier};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};

@@ -32,7 +32,9 @@ use belfry_request::recipient::{DeviceRequest, ProfileRequest};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::{ConflictProblems, DeviceProblems, Identifier, PathIdLookupProblems, PathIdProblems, closed_sets};
+use crate::annotations::{
+    ConflictProblems, DeviceProblems, Identifier, PathIdLookupProblems, PathIdProblems, closed_sets,
+};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};

@@ -18,7 +18,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RecipientPath;
-use crate::openapi::{ConflictProblems, Identifier};
+use crate::annotations::{ConflictProblems, Identifier};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend, MAX_BEARER_TOKEN_BYTES};
 use crate::state::{Api, SharedApi};

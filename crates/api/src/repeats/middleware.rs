@@ -15,10 +15,9 @@ use super::receipts::{Answer, Receipt, ReceiptKey};
 use super::requester::Requester;
 use super::{Recording, Replay};
 use crate::handler::ErasedHandler;
-use crate::notifications::mark_replayed;
 use crate::problem::{Code, Problem};
 use crate::request::body::parse_json;
-use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key};
+use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key, mark_replayed};
 use crate::state::{Api, SharedApi};
 
 /// Whether the request has an idempotency key. A dry run does not use one up.

@@ -1,86 +1,30 @@
 //! Bearer key authentication. The tenant, environment, namespace and permissions come from the key alone.
 
-use std::collections::HashMap;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::http::header;
 use axum::http::request::Parts;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use belfry_core::generation::is_resettable;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
-use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
 use belfry_directory::recipients::tokens::is_recipient_token;
 use belfry_request::caller::Caller;
 
-use super::budget::BodySender;
-use super::rate_limit::RateLimitHeaders;
-use crate::api_keys::secret;
+use crate::key_format;
 use crate::problem::{Code, Problem};
+use crate::state::key_cache::Identity;
+use crate::state::rate_limit::RateLimitHeaders;
 use crate::state::{Api, SharedApi};
 
-/// Maximum number of cached keys.
-const MAX_CACHED_KEYS: usize = 1024;
+/// Path prefixes of the integration endpoints.
+const INTEGRATION_PREFIXES: [&str; 2] = ["/notify", "/v1/alerts/"];
 /// Maximum length of a bearer token. Bootstrap keys have 32 to 128 visible characters and generated keys have fewer
 /// than 128, but recipient tokens are longer.
 pub(crate) const MAX_BEARER_TOKEN_BYTES: usize = 512;
-
-/// A valid API key, with the values derived from it that its requests share.
-#[derive(Clone)]
-pub struct Identity {
-    pub key: Arc<ApiKey>,
-    pub(crate) sender: BodySender,
-    /// Without the environment's generation; see [`Api::caller`].
-    caller: Arc<Caller>,
-}
-
-impl Identity {
-    pub(crate) fn new(key: ApiKey) -> Self {
-        Self {
-            sender: BodySender::Key(key.id.as_str().into()),
-            caller: Arc::new(Caller::from_api_key(&key)),
-            key: Arc::new(key),
-        }
-    }
-}
-
-/// A short-lived cache of valid API keys, which avoids a store lookup on every request.
-pub struct KeyCache {
-    keys: Mutex<HashMap<String, (Identity, MonotonicTime)>>,
-    ttl: Duration,
-}
-
-impl KeyCache {
-    #[must_use]
-    pub fn new(ttl: Duration) -> Self {
-        Self { keys: Mutex::new(HashMap::new()), ttl }
-    }
-
-    fn get(&self, key_hash: &str, now: MonotonicTime) -> Option<Identity> {
-        let keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        keys.get(key_hash)
-            .filter(|(_, cached_at)| now.saturating_sub(*cached_at) < self.ttl)
-            .map(|(identity, _)| identity.clone())
-    }
-
-    /// Evicts a key that was revoked on this node, so that its next use is checked against the store.
-    pub fn evict(&self, key_hash: &str) {
-        self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner).remove(key_hash);
-    }
-
-    fn put(&self, identity: &Identity, now: MonotonicTime) {
-        let mut keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if keys.len() >= MAX_CACHED_KEYS {
-            keys.retain(|_, (_, cached_at)| now.saturating_sub(*cached_at) < self.ttl);
-        }
-        // If the cache is still full, the key is not cached.
-        if keys.len() < MAX_CACHED_KEYS {
-            keys.insert(identity.key.hash.clone(), (identity.clone(), now));
-        }
-    }
-}
 
 impl Api {
     /// Returns the caller of a key's requests, in its environment's current generation.
@@ -107,7 +51,7 @@ impl Api {
         match bearer_token(parts) {
             Some(token) => self.authenticate_token(token).await,
             None => {
-                let password = crate::integrations::basic_auth_password(parts);
+                let password = basic_auth_password(parts);
                 self.authenticate_token(
                     &password.ok_or_else(|| unauthenticated_problem("Send `Authorization: Bearer <key>`."))?,
                 )
@@ -121,14 +65,14 @@ impl Api {
     /// # Errors
     /// 401 for an invalid key, or 503 if the store is unavailable.
     pub async fn authenticate_token(&self, token: &str) -> Result<Identity, Problem> {
-        let key_hash = secret::hash(token);
+        let key_hash = key_format::hash(token);
         if let Some(identity) = self.bootstrap_identity.as_ref().filter(|identity| identity.key.hash == key_hash) {
             return Ok(identity.clone());
         }
         if is_recipient_token(token) {
             return Err(unauthenticated_problem("This request needs an API key, not a recipient's token."));
         }
-        if !secret::is_well_formed(token) {
+        if !key_format::is_well_formed(token) {
             return Err(unauthenticated_problem("The API key is malformed or contains a typo."));
         }
         let now = self.deps.clock.monotonic();
@@ -249,4 +193,13 @@ impl<P: Permission> FromRequestParts<SharedApi> for Authorized<P> {
         parts.extensions.insert(identity.sender.clone());
         Ok(Self { caller: api.caller(&identity).await?, key: identity.key, limit_headers, permission: PhantomData })
     }
+}
+
+/// Returns the API key given as the password of `Authorization: Basic`, the only scheme that some integration clients
+/// support. Only applies to integration paths.
+fn basic_auth_password(parts: &Parts) -> Option<String> {
+    INTEGRATION_PREFIXES.iter().find(|prefix| parts.uri.path().starts_with(*prefix))?;
+    let (scheme, credentials) = parts.headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    let credentials = STANDARD.decode(credentials.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
+    Some(String::from_utf8(credentials).ok()?.split_once(':')?.1.to_owned())
 }

@@ -1,6 +1,7 @@
-//! Parses the Idempotency-Key, traceparent and Accept headers.
+//! Parses the Idempotency-Key, traceparent and Accept headers, and marks a replayed response.
 
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use axum::response::Response;
 use belfry_accept::plan::{idempotency_key_error, parse_traceparent};
 use utoipa::IntoParams;
 
@@ -98,4 +99,9 @@ fn accepts_any<'a>(values: impl Iterator<Item = &'a str>, names: &[&str]) -> boo
         });
         !is_excluded && names.iter().any(|name| listed_name.eq_ignore_ascii_case(name))
     })
+}
+
+/// Sets the `Idempotency-Replayed` header, which indicates that the request was a duplicate and changed nothing.
+pub fn mark_replayed(response: &mut Response) {
+    response.headers_mut().insert(HeaderName::from_static(IDEMPOTENCY_REPLAYED), HeaderValue::from_static("true"));
 }

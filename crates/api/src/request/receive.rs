@@ -10,10 +10,10 @@ use belfry_core::text;
 use futures::TryStreamExt as _;
 use http_body_util::BodyExt as _;
 
-use super::budget::{BodySender, BodySize, OverBudget, ProcessingReservation, ReceiveReservation};
 use super::decoding::Compression;
 use crate::problem::{Code, Problem};
 use crate::state::Api;
+use crate::state::body_budget::{BodySender, BodySize, OverBudget, ProcessingReservation, ReceiveReservation};
 
 /// How long to read and discard the rest of a body that is over budget. Most clients read the response only after they
 /// have sent the whole body, and would otherwise see a reset connection instead of Retry-After.

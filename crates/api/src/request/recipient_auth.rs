@@ -10,9 +10,9 @@ use belfry_directory::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenScope, i
 use belfry_domain::UnixMs;
 
 use super::auth::{Authorized, Permission, bearer_token};
-use super::rate_limit::RateLimitHeaders;
 use crate::problem::{Code, Problem};
 use crate::state::SharedApi;
+use crate::state::rate_limit::RateLimitHeaders;
 
 /// A token scope as a type, so that a handler's signature states what it requires.
 pub trait Scope: Send + Sync + 'static {

@@ -1,7 +1,6 @@
 //! Responds with 421 to requests about a tenant or recipient that belongs to another region. The region of a new
 //! notification is checked by the accept path.
 
-use axum::extract::MatchedPath;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::Response;
@@ -11,8 +10,29 @@ use belfry_request::caller::Caller;
 use percent_encoding::percent_decode_str;
 
 use crate::problem::{Code, Problem};
-use crate::routes::{self, Region};
 use crate::state::Api;
+
+/// Which region answers a route. The others respond with 421.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Region {
+    /// Every region, with its own data, such as keys, pauses and definitions.
+    Local,
+    /// The tenant's home.
+    Tenant,
+    /// The home of the recipient in the first path parameter. That id may be an address, so errors hide it.
+    Recipient,
+    /// The handler checks. The accept path recognises duplicates of requests accepted before the tenant changed region,
+    /// and checks each item of a batch separately. A withdrawal applies locally before its check.
+    Deferred,
+}
+
+/// A request extension that says where its route finds the region.
+#[derive(Clone, Copy)]
+pub(crate) struct RegionRule {
+    pub region: Region,
+    /// What precedes a recipient's id in the path.
+    pub path_prefix: &'static str,
+}
 
 impl Problem {
     #[must_use]
@@ -46,13 +66,12 @@ impl Api {
         if !regions.is_enabled() || parts.extensions.get::<ApiKey>().is_some() {
             return Ok(());
         }
-        let path = parts.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
-        let Some(route) = routes::find(&parts.method, path) else { return Ok(()) };
-        let other_region = match route.region {
+        let Some(rule) = parts.extensions.get::<RegionRule>() else { return Ok(()) };
+        let other_region = match rule.region {
             Region::Local | Region::Deferred => None,
             Region::Tenant => regions.tenant_home(&key.tenant),
             Region::Recipient => {
-                let after_prefix = parts.uri.path().strip_prefix(route.prefix()).unwrap_or_default();
+                let after_prefix = parts.uri.path().strip_prefix(rule.path_prefix).unwrap_or_default();
                 let id = after_prefix.split('/').next().unwrap_or_default();
                 regions.intent_home(&key.tenant, Some(&percent_decode_str(id).decode_utf8_lossy()))
             }

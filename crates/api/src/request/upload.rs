@@ -9,11 +9,11 @@ use futures::stream::{BoxStream, Fuse};
 use futures::{StreamExt as _, TryStreamExt as _};
 use tokio_util::io::StreamReader;
 
-use super::budget::{BodySender, ReceiveReservation};
 use super::decoding::Compression;
 use super::receive::too_large_problem;
 use crate::problem::{Code, Problem};
 use crate::state::Api;
+use crate::state::body_budget::{BodySender, ReceiveReservation};
 
 /// Memory for the rows that an upload has parsed and not yet stored.
 const ROW_BUFFER_BYTES: usize = 4 * 1024 * 1024;

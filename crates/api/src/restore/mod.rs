@@ -1,14 +1,10 @@
 //! Endpoints to view, release or cancel the deliveries held since the store was restored from a backup. The hold covers
 //! all tenants of the installation, so these endpoints require an operator key.
 
-use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
-
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::Uri;
 use axum::response::{IntoResponse as _, Response};
-use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::broadcast::Broadcast;
 use belfry_domain::{Delivery, UnixMs};
 use belfry_request::fields::Problems;
@@ -18,18 +14,15 @@ use belfry_service::restore::{CancelHeldResult, HoldPreview, HoldRequest, Releas
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::notifications::mark_replayed;
-use crate::notifications::view::WaitContext;
-use crate::openapi::{ListProblems, RestoreHoldProblems, closed_sets};
+use crate::annotations::{ListProblems, RestoreHoldProblems, closed_sets};
 use crate::paging::{CURSOR_PARAMETER, NextPage};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::headers::mark_replayed;
 use crate::request::query::QueryParams;
-use crate::state::{Api, SharedApi};
+use crate::state::SharedApi;
 
-/// How long the result of looking up the hold is cached.
-const HOLD_CACHE_TTL: Duration = Duration::from_secs(1);
 const MAX_CLASSES: usize = 100;
 const MAX_CURSOR_CHARS: usize = 512;
 
@@ -219,51 +212,6 @@ fn hold_changed_problem(current_restored_at: UnixMs) -> Problem {
         rfc3339(current_restored_at)
     );
     Problem::new(Code::RestoreHoldConflict, detail)
-}
-
-/// Caches `(time of the lookup, restore time of the hold)`. The restore time is `None` if there was no hold.
-#[derive(Default)]
-pub struct HoldCache(Mutex<Option<(MonotonicTime, Option<UnixMs>)>>);
-
-impl HoldCache {
-    fn get(&self) -> Option<(MonotonicTime, Option<UnixMs>)> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn set(&self, entry: Option<(MonotonicTime, Option<UnixMs>)>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = entry;
-    }
-}
-
-/// Returns the current hold, circuits, pauses and rate limits, which explain why deliveries are waiting.
-pub async fn wait_context(api: &Api) -> WaitContext {
-    let now = api.deps.clock.now();
-    let (circuits, pauses) = ((api.deps.circuits)(), api.deps.pauses.active_pauses());
-    let policy = (api.deps.policy)();
-    let rate_limits = policy
-        .providers
-        .iter()
-        .filter_map(|(name, provider)| Some((name.clone(), provider.pace.as_ref()?.pace_at(now))));
-    WaitContext { restored_at: current_hold_time(api).await, circuits, pauses, rate_limits: rate_limits.collect(), now }
-}
-
-/// Returns the restore time of the current hold, cached for one second. Falls back to the last known value if the
-/// store is unavailable.
-pub(crate) async fn current_hold_time(api: &Api) -> Option<UnixMs> {
-    let now = api.deps.clock.monotonic();
-    let cached = api.hold_cache.get();
-    if let Some((read_at, restored_at)) = cached
-        && now.saturating_sub(read_at) < HOLD_CACHE_TTL
-    {
-        return restored_at;
-    }
-    match api.call_store("standing", api.deps.restore_holds.active_hold()).await {
-        Ok(restored_at) => {
-            api.hold_cache.set(Some((now, restored_at)));
-            restored_at
-        }
-        Err(_) => cached.and_then(|(_, restored_at)| restored_at),
-    }
 }
 
 /// List deliveries held after a restore

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use axum::http::Method;
 
-pub(crate) use route::{OTHER_LABEL, Region};
+pub(crate) use route::OTHER_LABEL;
 pub use route::{Route, SessionGrant};
 pub(crate) use table::Operations;
 

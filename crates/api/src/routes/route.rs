@@ -10,24 +10,11 @@ use super::operations::only_method;
 use crate::handler::{ApiHandler, ErasedHandler, ResponseFuture, erase};
 use crate::repeats::{Authenticate, Recording, Repeat, Replay, needs_receipt, run_once};
 use crate::request::body::MAX_BODY_BYTES;
+use crate::request::regions::{Region, RegionRule};
 use crate::state::SharedApi;
 
 /// The metric label of requests whose route has no label of its own.
 pub(crate) const OTHER_LABEL: &str = "other";
-
-/// Which region answers a route. The others respond with 421.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Region {
-    /// Every region, with its own data, such as keys, pauses and definitions.
-    Local,
-    /// The tenant's home.
-    Tenant,
-    /// The home of the recipient in the first path parameter. That id may be an address, so errors hide it.
-    Recipient,
-    /// The handler checks. The accept path recognises duplicates of requests accepted before the tenant changed region,
-    /// and checks each item of a batch separately. A withdrawal applies locally before its check.
-    Deferred,
-}
 
 /// Lets the dashboard sessions that have a permission call a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,7 +172,10 @@ impl Route {
         self.has_secret_path || self.region == Region::Recipient
     }
 
-    pub fn run(&'static self, api: &SharedApi, request: Request) -> ResponseFuture {
+    pub fn run(&'static self, api: &SharedApi, mut request: Request) -> ResponseFuture {
+        if matches!(self.region, Region::Tenant | Region::Recipient) && (api.deps.policy)().regions.is_enabled() {
+            request.extensions_mut().insert(RegionRule { region: self.region, path_prefix: self.prefix() });
+        }
         if let Some(Repeat::Recorded(recording)) = &self.repeat
             && needs_receipt(&request)
         {

@@ -4,22 +4,50 @@
 use belfry_admin::users::DashboardPermission::{Administer, Broadcast, Edit, Operate, Support, View};
 use belfry_directory::slack::CALLBACK_PATH;
 
-use super::Region::{Deferred, Local, Recipient, Tenant};
 use super::Route;
 use super::operations::operations;
+use crate::api_keys;
+use crate::api_reference;
+use crate::brands;
+use crate::broadcasts;
+use crate::categories;
+use crate::dead_letters;
+use crate::deliveries;
+use crate::engagement;
+use crate::events;
+use crate::health;
+use crate::inbox;
+use crate::integrations;
+use crate::missed;
+use crate::notifications;
+use crate::otp;
+use crate::outbox;
 use crate::paging::{CURSOR_PARAMETER, PAGE_PARAMETERS};
+use crate::pauses;
+use crate::preferences;
+use crate::privacy;
+use crate::promotions;
+use crate::receipts;
+use crate::recipients;
 use crate::repeats::Repeat::{Deduplicated, Irreversible, LastWriteWins, NoEffect};
 use crate::repeats::{key, key_across_resets, key_or_token};
 use crate::request::auth::{CanAdmin, CanEditTemplates, CanSend};
 use crate::request::recipient_auth::{OwnDevices, OwnInbox, OwnPreferences, OwnSlack, OwnTopics};
+use crate::request::regions::Region::{Deferred, Local, Recipient, Tenant};
+use crate::reset;
+use crate::restore;
+use crate::schedules;
+use crate::settings;
+use crate::slack;
+use crate::static_pages;
+use crate::store;
+use crate::suppressions;
+use crate::templates;
+use crate::topics;
+use crate::webhook_endpoints;
+use crate::workflows;
 use crate::workflows::request::{
     RUN_LIST_PARAMETERS, RUN_PARAMETERS, TRIGGER_LIST_PARAMETERS, TRIGGER_RUN_LIST_PARAMETERS,
-};
-use crate::{
-    api_keys, api_reference, brands, broadcasts, categories, dead_letters, deliveries, engagement, events, health,
-    inbox, integrations, missed, notifications, openapi, otp, outbox, pauses, preferences, privacy, promotions,
-    receipts, recipients, reset, restore, schedules, settings, slack, static_pages, store, suppressions, templates,
-    topics, webhook_endpoints, workflows,
 };
 
 operations! {
@@ -294,7 +322,7 @@ operations! {
 pub(super) fn undocumented_routes() -> Vec<Route> {
     vec![
         Route::get("/", static_pages::index).labelled(),
-        Route::get("/openapi.json", openapi::serve_document).labelled(),
+        Route::get("/openapi.json", api_reference::serve_document).labelled(),
         Route::get("/docs", api_reference::page).labelled(),
         Route::get("/docs/main.js", api_reference::main_script),
         Route::get("/docs/scalar.js", api_reference::viewer_script),

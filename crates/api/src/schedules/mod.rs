@@ -18,8 +18,7 @@ use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_m
 use belfry_workflows::triggers::NewTrigger;
 pub use view::{SchedulePage, ScheduleView};
 
-use crate::notifications::stored_content::StoredContent;
-use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
+use crate::annotations::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
@@ -27,6 +26,7 @@ use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
 use crate::state::{Api, SharedApi};
+use crate::stored_content::StoredContent;
 use crate::warnings::WarningHeaders;
 
 /// Query parameters for creating or updating a schedule.

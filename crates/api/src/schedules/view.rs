@@ -10,7 +10,7 @@ use belfry_service::workflows::TriggerTarget;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::closed_sets::json_name;
+use crate::annotations::closed_sets::json_name;
 use crate::paging::{Page, page};
 use crate::problem::ErrorBody;
 

@@ -2,10 +2,9 @@
 //! shutdown deadline. Every wait on a connection has a deadline.
 
 mod cors;
-pub mod drain;
 pub mod guarded_io;
 pub mod observe;
-pub(crate) mod slots;
+pub mod router;
 pub mod startup;
 
 use std::convert::Infallible;
@@ -29,9 +28,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 
-use drain::Drain;
+use crate::connection_slots::{ConnectionSlot, ConnectionSlots, CountedAsStream, NoSlot};
+use crate::drain::Drain;
 use guarded_io::{GuardedIo, InFlightGuard, RequestTracker};
-use slots::{ConnectionSlot, ConnectionSlots, CountedAsStream, NoSlot};
 
 #[derive(Clone, Copy, Debug)]
 pub struct ServerLimits {

@@ -12,14 +12,14 @@ use belfry_directory::slack::CALLBACK_PATH;
 use futures::FutureExt as _;
 
 use super::cors::Cors;
-use crate::handler::Endpoint;
 use crate::inbox;
 use crate::problem::{Code, Problem};
 use crate::request::headers::accepts_json;
 use crate::request::query::QueryParams;
-use crate::request::rate_limit::RateLimitHeaders;
 use crate::routes::{OTHER_LABEL, Route, SENSITIVE_PREFIXES};
+use crate::server::router::Endpoint;
 use crate::state::SharedApi;
+use crate::state::rate_limit::RateLimitHeaders;
 
 /// Runs the request, converts problems and panics to problem responses, and reports the response to telemetry.
 pub(crate) async fn observe(api: SharedApi, mut request: Request, endpoint: Endpoint) -> Response {
@@ -92,7 +92,7 @@ async fn run_catching_panics(api: &SharedApi, request: Request, endpoint: Endpoi
 }
 
 fn check_connection_slot(request: &Request) -> Option<Problem> {
-    request.extensions().get::<super::slots::NoSlot>()?;
+    request.extensions().get::<crate::connection_slots::NoSlot>()?;
     Some(Problem::new(Code::Busy, "All of this node's connections are in use (http.max_connections)."))
 }
 

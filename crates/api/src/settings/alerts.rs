@@ -4,11 +4,11 @@ use axum::Json;
 use axum::extract::State;
 
 use super::require_operator;
-use super::views::ProviderCheck;
-use crate::notifications::Id;
-use crate::openapi::ReadProblems;
+use crate::annotations::ReadProblems;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanAdmin};
+use crate::request::path::Id;
+use crate::settings_host::views::ProviderCheck;
 use crate::state::SharedApi;
 
 /// Send a test alert

@@ -1,75 +1,37 @@
 //! Endpoints to read and change the settings that are stored at run time.
 
 pub(crate) mod alerts;
-mod entry_key;
 mod newer_keys;
 pub mod outcome;
 pub(crate) mod providers;
 pub(crate) mod senders;
-pub mod views;
 
-use async_trait::async_trait;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use belfry_admin::settings::{StoredSettings, Values};
-use belfry_core::ports::StoreError;
 use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::plural;
 use belfry_request::fields::FieldProblem;
 use utoipa::ToSchema;
 
+use crate::annotations::{ConflictProblems, DeleteProblems, ListProblems, PathIdLookupProblems, PreconditionProblems};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ConflictProblems, DeleteProblems, ListProblems, PathIdLookupProblems, PreconditionProblems};
+use crate::precondition::Precondition;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::parse_json;
-use crate::request::precondition::Precondition;
+use crate::settings_host::views::{SettingView, SettingsView};
+use crate::settings_host::{ChangeError, EntryKey, Section};
 use crate::state::{Api, SharedApi};
-pub use entry_key::{EntryKey, Section};
 use outcome::ChangeOutcome;
-use views::{SenderCheck, SettingForm, SettingView, SettingWarning, SettingsView};
 
 /// Enough for a certificate chain and its key.
 pub const MAX_ENTRY_BYTES: usize = 64 * 1024;
 /// How often a change is validated again because another was stored first.
 const MAX_ATTEMPTS: usize = 8;
-
-pub enum ChangeError {
-    Invalid(Vec<FieldProblem>),
-    /// A sentence that says why the change cannot be made now.
-    Conflict(String),
-}
-
-/// The node's configuration, which only the application's wiring knows.
-#[async_trait]
-pub trait SettingsHost: Send + Sync + 'static {
-    fn is_editable(&self) -> bool;
-    fn forms(&self) -> Vec<SettingForm>;
-    fn warnings(&self) -> Vec<SettingWarning>;
-    /// Applies the stored settings if they have changed, and returns every entry.
-    async fn entries(&self) -> Result<Vec<SettingView>, StoreError>;
-    /// Returns the settings that a change starts from: the stored ones, or those that this node has kept if the store
-    /// has lost them.
-    async fn load(&self) -> Result<StoredSettings, StoreError>;
-    /// Returns `settings` with the entry replaced by `values`, or without it, if that is valid as a whole.
-    async fn prepare_change(
-        &self,
-        settings: &StoredSettings,
-        key: &EntryKey,
-        values: Option<Values>,
-    ) -> Result<StoredSettings, ChangeError>;
-    /// Applies the stored settings, and waits a few seconds at most until the other nodes have too.
-    async fn roll_out(&self);
-    /// Runs `doctor`'s check. `None` if there is no such provider.
-    async fn check_provider(&self, name: &str) -> Option<Result<String, String>>;
-    /// Looks up a sender's DNS records. `None` if there is no such sender.
-    async fn check_sender(&self, name: &str) -> Option<SenderCheck>;
-    /// Sends a test alert. `None` if there is no such target.
-    async fn test_alert(&self, target: &str) -> Option<Result<(), String>>;
-}
 
 /// An entry's keys, as in the configuration file, but with secrets in place of their `_file` keys.
 #[derive(ToSchema)]
@@ -263,12 +225,12 @@ async fn require_unused(api: &Api, key: &EntryKey, changed: &StoredSettings) -> 
                 format!("{key} has {deliveries}. Take it out of its channel, and delete it when they have ended.")
             })
         }
-        Section::Classes if let Some(dashboard) = &api.dashboard => {
+        Section::Classes if let Some(admin) = &api.admin => {
             let entry = find_entry(api, key).await?;
             // Every class has a guarantee, so a class that has it from elsewhere stays.
             let is_only_stored =
                 entry.stored.contains_key("guarantee") && !entry.read_only_keys.contains_key("guarantee");
-            (is_only_stored && api.call_store("settings", dashboard.admin.may_have_waiting_deliveries(&key.name)).await?)
+            (is_only_stored && api.call_store("settings", admin.may_have_waiting_deliveries(&key.name)).await?)
                 .then(|| format!("{key} has waiting deliveries, or too many wait to rule that out. Cancel them, or delete it later."))
         }
         Section::Environments if changed.removed_environments.contains(&key.name) => {

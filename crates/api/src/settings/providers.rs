@@ -14,17 +14,18 @@ use belfry_request::json::RawJson;
 use belfry_request::object::{RequestObject as _, request};
 use serde_json::{Value, json};
 
-use super::views::{ProviderCheck, ProviderTestView};
-use super::{EntryKey, Section, find_entry, require_operator};
+use super::{find_entry, require_operator};
+use crate::annotations::{ReadProblems, TemplateTestProblems};
 use crate::key_audit::KeyAudit;
-use crate::notifications::Id;
-use crate::notifications::stored_content::StoredContent;
-use crate::openapi::{ReadProblems, TemplateTestProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
+use crate::request::path::Id;
+use crate::settings_host::views::{ProviderCheck, ProviderTestView};
+use crate::settings_host::{EntryKey, Section};
 use crate::state::SharedApi;
+use crate::stored_content::StoredContent;
 
 request! {
     struct ProviderTest<'a> {

@@ -9,7 +9,6 @@ use belfry_request::fields::FieldProblem;
 use utoipa::IntoParams;
 
 use crate::problem::Problem;
-use crate::state::SharedApi;
 
 const CORS_ORIGINS: &str = "cors_origins";
 
@@ -130,11 +129,11 @@ impl fmt::Display for EntryKey {
     }
 }
 
-impl FromRequestParts<SharedApi> for EntryKey {
+impl<S: Send + Sync> FromRequestParts<S> for EntryKey {
     type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, api: &SharedApi) -> Result<Self, Problem> {
-        let path = Path::<(String, String)>::from_request_parts(parts, api).await;
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
+        let path = Path::<(String, String)>::from_request_parts(parts, state).await;
         let (section, name) = path.map(|Path(path)| path).unwrap_or_default();
         Self::from_path(&section, &name).map_err(|problem| Problem::invalid(vec![problem]))
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::EntryKey;
-use crate::request::precondition::entity_tag;
+use crate::precondition::entity_tag;
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SettingsView {

@@ -10,9 +10,9 @@ use belfry_request::fields::FieldProblem;
 use belfry_request::object::request;
 
 use super::view::{SlackAuthorization, SlackChannelPage, SlackConnection};
+use crate::annotations::{PathIdLookupProblems, PathIdProblems, SlackProblems};
 use crate::brands::{BrandPath, CanReadBrands};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{PathIdLookupProblems, PathIdProblems, SlackProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::SharedApi;

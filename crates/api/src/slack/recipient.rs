@@ -6,8 +6,8 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::slack::connections::ConnectionRef;
 
 use super::view::{SlackAuthorization, SlackChannelPage, SlackConnection};
+use crate::annotations::{Identifier, PathIdLookupProblems, PathIdProblems, SlackProblems};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{Identifier, PathIdLookupProblems, PathIdProblems, SlackProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::CanSend;
 use crate::request::recipient_auth::{KeyOrToken, OwnSlack};

@@ -1,9 +1,16 @@
 //! State shared by the handlers: their dependencies, and the timeout wrapper for all store calls.
 
+pub mod body_budget;
+pub(crate) mod hold_cache;
+pub mod key_cache;
+pub mod rate_limit;
+pub(crate) mod stream_budget;
+
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_admin::Admin;
 use belfry_admin::reencryption::Reencryptor;
 use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::observe::circuits::OpenCircuitsFn;
@@ -49,15 +56,14 @@ use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::handler::Dashboard;
-use crate::inbox::budget::StreamBudget;
+use crate::drain::Drain;
 use crate::problem::{Code, Problem};
-use crate::request::auth::{Identity, KeyCache};
-use crate::request::budget::BodyBudget;
-use crate::request::rate_limit::{ApiRateLimiter, CurrentRateLimit, RateLimitError, RateLimitHeaders};
-use crate::restore::HoldCache;
-use crate::server::drain::Drain;
-use crate::settings::SettingsHost;
+use crate::settings_host::SettingsHost;
+use crate::state::body_budget::BodyBudget;
+use crate::state::hold_cache::HoldCache;
+use crate::state::key_cache::{Identity, KeyCache};
+use crate::state::rate_limit::{ApiRateLimiter, CurrentRateLimit, RateLimitError, RateLimitHeaders};
+use crate::state::stream_budget::StreamBudget;
 
 const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -183,7 +189,8 @@ pub struct Api {
     pub features: Features,
     pub key_cache: KeyCache,
     pub(super) bootstrap_identity: Option<Identity>,
-    pub(super) dashboard: Option<Dashboard>,
+    /// Present if the node serves the dashboard.
+    pub(super) admin: Option<Arc<Admin>>,
     pub hold_cache: HoldCache,
     pub rate_limiter: ApiRateLimiter,
     pub(super) stream_budget: Arc<StreamBudget>,
@@ -194,10 +201,10 @@ pub type SharedApi = Arc<Opaque<Api>>;
 impl Api {
     #[must_use]
     pub fn shared(deps: Deps) -> SharedApi {
-        Self::with_dashboard(deps, None)
+        Self::with_admin(deps, None)
     }
 
-    pub(crate) fn with_dashboard(deps: Deps, dashboard: Option<Dashboard>) -> SharedApi {
+    pub(crate) fn with_admin(deps: Deps, admin: Option<Arc<Admin>>) -> SharedApi {
         let key_cache = KeyCache::new(deps.limits.key_cache_ttl);
         let limiter = ApiRateLimiter::new(deps.rate_limit.clone(), deps.clock.clone());
         Arc::new(Opaque::new(Self {
@@ -206,7 +213,7 @@ impl Api {
             features: Features::new(&deps.services),
             stream_budget: StreamBudget::new(deps.limits.max_streams, deps.telemetry.clone()),
             bootstrap_identity: deps.bootstrap_key.clone().map(Identity::new),
-            dashboard,
+            admin,
             deps,
             key_cache,
             hold_cache: HoldCache::default(),

@@ -23,7 +23,7 @@ struct OpenCounts {
 }
 
 /// Counts one stream until it is dropped.
-pub(super) struct StreamPermit {
+pub(crate) struct StreamPermit {
     budget: Arc<StreamBudget>,
     tenant: String,
     inbox: Key,
@@ -37,7 +37,7 @@ impl StreamBudget {
     }
 
     /// Returns a permit, or which limit was reached.
-    pub(super) fn acquire(self: &Arc<Self>, tenant: &str, inbox: Key) -> Result<StreamPermit, &'static str> {
+    pub(crate) fn acquire(self: &Arc<Self>, tenant: &str, inbox: Key) -> Result<StreamPermit, &'static str> {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let free_count = self.limit - counts.total;
         if free_count == 0 {

@@ -12,7 +12,7 @@ use belfry_request::object::request;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::ReencryptProblems;
+use crate::annotations::ReencryptProblems;
 use crate::paging::NextPage;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};

@@ -6,7 +6,7 @@ use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::UpgradeProblems;
+use crate::annotations::UpgradeProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::state::SharedApi;

@@ -22,7 +22,7 @@ use belfry_request::warnings::{WarningCode, Warnings};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::{BodyProblems, ListProblems, PathIdProblems, SuppressionProblems, closed_sets};
+use crate::annotations::{BodyProblems, ListProblems, PathIdProblems, SuppressionProblems, closed_sets};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager, page};
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;

@@ -19,8 +19,8 @@ use self::view::{
     PublishedTemplate, SavedTemplate, TemplateHistory, TemplateList, TemplateSummary, TemplateView, TemplateWarning,
     lint_view,
 };
+use crate::annotations::{ListProblems, PathIdLookupProblems, PathIdProblems, TemplateProblems};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, TemplateProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::Problem;
 use crate::repeats::Attempt;

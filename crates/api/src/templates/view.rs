@@ -12,7 +12,7 @@ use belfry_templates::stored::{Finding, PublishWarning, TemplateRecord};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::closed_sets;
+use crate::annotations::closed_sets;
 use crate::outbox::MessageView;
 use crate::paging::{Page, page};
 

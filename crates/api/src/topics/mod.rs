@@ -17,16 +17,16 @@ use belfry_workflows::topics::{SubscriberChangesRequest, has_topic, read_subscri
 
 use self::request::{NewTopicDetails, RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};
 use self::view::{RecipientTopicList, SubscriberList, SubscribersChanged, TopicList, TopicView};
-use crate::openapi::{
+use crate::annotations::{
     BodyProblems, ConflictProblems, Identifier, ListProblems, PathIdLookupProblems, PathIdProblems,
     PreconditionProblems,
 };
 use crate::paging::{NOT_FROM_RESPONSE, Pager};
+use crate::precondition::{Precondition, Tagged, etag_header};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES, parse_json};
-use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::request::recipient_auth::{KeyOrToken, OwnTopics};
 use crate::state::{Api, SharedApi};
 use crate::warnings::WarningHeaders;

@@ -20,7 +20,9 @@ use belfry_service::webhook_endpoints::{LastFailure, PutEndpointResult, RotateKe
 
 use self::request::{NewEndpoint, Replay, Rotation};
 use self::view::{EndpointPage, EndpointSecret, EndpointView, Replayed};
-use crate::openapi::{BodyProblems, EndpointProblems, Identifier, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::annotations::{
+    BodyProblems, EndpointProblems, Identifier, ListProblems, PathIdLookupProblems, PathIdProblems,
+};
 use crate::paging::{NOT_FROM_RESPONSE, NextPage, Page, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;

@@ -10,7 +10,7 @@ use belfry_service::webhook_endpoints::LastFailure;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::closed_sets;
+use crate::annotations::closed_sets;
 use crate::paging::{NextPage, Page, page};
 
 #[derive(Serialize, ToSchema)]

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::drafts::WorkflowDraftSummary;
-use crate::openapi::closed_sets::json_name;
+use crate::annotations::closed_sets::json_name;
 use crate::problem::Problem;
 use crate::state::Api;
 

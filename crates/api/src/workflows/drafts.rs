@@ -19,8 +19,8 @@ use utoipa::ToSchema;
 
 use super::definitions::{CanReadWorkflows, WorkflowName, is_dry_run};
 use super::validation::{live_workflow, step_warnings, validate};
+use crate::annotations::{PathIdLookupProblems, WorkflowEditProblems};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{PathIdLookupProblems, WorkflowEditProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates};
 use crate::request::body::MAX_BODY_BYTES;

@@ -13,13 +13,12 @@ use utoipa::ToSchema;
 use super::request::TriggeredWorkflowName;
 use super::test_trigger::test_recipient_id;
 use super::triggers::unknown_workflow;
+use crate::annotations::TriggerProblems;
 use crate::key_audit::KeyAudit;
-use crate::notifications::mark_replayed;
-use crate::openapi::TriggerProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::request::headers::{KeyHeader, idempotency_key};
+use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed};
 use crate::state::SharedApi;
 
 /// An event that is stored.

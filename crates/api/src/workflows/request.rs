@@ -3,7 +3,7 @@
 use axum::extract::{FromRequestParts, Path};
 use axum::http::Uri;
 use axum::http::request::Parts;
-use belfry_accept::submission::MAX_NAME_CHARS;
+use belfry_accept::request::MAX_NAME_CHARS;
 use belfry_domain::workflow::{TEST_SUFFIX, check_workflow_name};
 use belfry_domain::zone::Zone;
 use belfry_workflows::triggers::TOPIC_NOTIFICATION_WORKFLOW;

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use belfry_domain::UnixMs;
-use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::workflow::{RunEnd, RunState, Step, StepExplanation, StepOutcome, Workflow};
 use belfry_domain::zone::Zone;
 use belfry_request::instant::rfc3339;
 use belfry_workflows::runs::{RunView, StepCounts, Unreached, UnreachedKind};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
@@ -147,21 +146,6 @@ pub struct RunStep {
 
 page!(WorkflowRunList = Page<WorkflowRun>);
 
-/// The workflow step that created a notification.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct SendingStep {
-    /// The workflow's name, or `@topic` for a topic notification.
-    pub name: String,
-    /// The id of the run.
-    pub run: String,
-    pub step: String,
-    /// The step's channels that got no delivery, each with its reason: `no_address`, `no_provider`, `too_large`,
-    /// `render_failed` or `unsupported` (by the provider).
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schema(required = false)]
-    pub skipped_channels: BTreeMap<String, String>,
-}
-
 /// The runs at one step, over all versions of the workflow that have a step of this name.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = StepCounts)]
@@ -267,18 +251,6 @@ impl WorkflowRunList {
     pub(super) fn from_runs(page: &belfry_workflows::Page<RunView>, zone: Option<&Zone>) -> Self {
         let runs = page.items.iter().map(|run| WorkflowRun::new(run, zone));
         Self::new(runs, page.next_cursor.map(|cursor| cursor.to_string()))
-    }
-}
-
-impl From<&WorkflowOrigin> for SendingStep {
-    fn from(origin: &WorkflowOrigin) -> Self {
-        let skipped = origin.skipped_channels.iter().map(|(channel, reason)| (channel.clone(), reason.to_string()));
-        Self {
-            name: origin.name.clone(),
-            run: origin.run.to_string(),
-            step: origin.step.clone(),
-            skipped_channels: skipped.collect(),
-        }
     }
 }
 

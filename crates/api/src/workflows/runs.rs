@@ -13,12 +13,12 @@ use super::request::{
     TriggeredWorkflowName, WorkflowPager,
 };
 use super::run_view::{StepCountsList, WorkflowRun, WorkflowRunList, format_sentence_time};
+use crate::annotations::{DeadLetterProblems, Identifier, ListProblems, PathIdProblems, ReadProblems};
 use crate::key_audit::KeyAudit;
-use crate::notifications::Id;
-use crate::openapi::{DeadLetterProblems, Identifier, ListProblems, PathIdProblems, ReadProblems};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
+use crate::request::path::Id;
 use crate::state::SharedApi;
 
 /// Get a run

@@ -3,8 +3,7 @@
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use belfry_accept::request::label;
-use belfry_accept::submission::MAX_METADATA_BYTES;
+use belfry_accept::request::{MAX_METADATA_BYTES, label};
 use belfry_directory::recipients::request::id_or_recipient;
 use belfry_domain::workflow::TriggerId;
 use belfry_request::address::parse_mailbox;
@@ -24,9 +23,9 @@ use super::definitions::WorkflowName;
 use super::drafts::{definition_to_try, document};
 use super::triggers::outcome_to_response;
 use super::validation::{authorize_fetches, in_definition, validate};
-use crate::api_keys::secret;
+use crate::annotations::TriggerProblems;
 use crate::key_audit::{KeyAudit, OWN_TESTS_ONLY};
-use crate::openapi::TriggerProblems;
+use crate::key_format;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, CanSend, Permission as _};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -117,7 +116,7 @@ fn person<'a>() -> Rule<impl Reader<'a, Person>> {
 /// Returns the id of the recipient that stands for a dashboard user.
 #[must_use]
 pub fn test_recipient_id(user: &str) -> String {
-    format!("{TEST_RECIPIENT_PREFIX}{}", &secret::hash(user)[..12])
+    format!("{TEST_RECIPIENT_PREFIX}{}", &key_format::hash(user)[..12])
 }
 
 impl Person {

@@ -19,12 +19,11 @@ use super::definitions::WorkflowName;
 use super::request::{CancelKeyParameter, ReadOptions, TRIGGER_LIST_PARAMETERS, TriggeredWorkflowName, WorkflowPager};
 use super::test_trigger::test_recipient_id;
 use super::trigger_view::{TriggerData, TriggerList, TriggerReceiptView, TriggerView, WorkflowCancellation};
-use crate::key_audit::KeyAudit;
-use crate::notifications::{Id, mark_replayed};
-use crate::offload::poll_on_blocking_pool;
-use crate::openapi::{
+use crate::annotations::{
     BodyProblems, Identifier, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems,
 };
+use crate::key_audit::KeyAudit;
+use crate::offload::poll_on_blocking_pool;
 use crate::paging::Page;
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
@@ -33,7 +32,8 @@ use crate::request::body::{
     BufferedBody, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, OFFLOAD_THRESHOLD_BYTES, parse_json,
     parse_with_attachments,
 };
-use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
+use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed, traceparent};
+use crate::request::path::Id;
 use crate::state::{Api, SharedApi, needs_upgrade_problem};
 use crate::topics::request::TopicPath;
 use crate::warnings::WarningHeaders;

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use belfry_api::ApiLimits;
-use belfry_api::api_keys::secret;
+use belfry_api::{ApiLimits, key_format};
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::api_keys::{ApiKeyStore as _, KeyPermission};
 use belfry_core::ports::clock::Clock as _;
@@ -21,7 +20,7 @@ async fn get_with_key(app: &TestApp, key: &str, method: Method, path: &str) -> T
 #[tokio::test]
 async fn only_valid_keys_are_accepted() {
     let app = TestApp::new().await;
-    let unknown_key = secret::build_key("live", [9; secret::RANDOM_BYTES]);
+    let unknown_key = key_format::build_key("live", [9; key_format::RANDOM_BYTES]);
     let mut mistyped_key = app.api_key.clone();
     mistyped_key.replace_range(20..21, if &mistyped_key[20..21] == "0" { "1" } else { "0" });
     for key in [unknown_key.as_str(), &mistyped_key, "x", "blf_live_"] {
@@ -59,7 +58,7 @@ async fn a_revoked_key_is_rejected_after_the_cache_ttl() {
         ApiLimits { key_cache_ttl: Duration::from_secs(3), store_deadline: TEST_TIMEOUT, ..ApiLimits::default() };
     let app = TestApp::with_options(TestAppOptions { limits, ..TestAppOptions::default() }).await;
     assert_eq!(app.get("/v1/notifications").await.status, 200);
-    let id = secret::public_id(&secret::hash(&app.api_key));
+    let id = key_format::public_id(&key_format::hash(&app.api_key));
     assert!(app.store.revoke(&id, app.clock.now()).await.unwrap());
     app.clock.advance(Duration::from_secs(3));
     assert_eq!(app.get("/v1/notifications").await.problem(), (401, "unauthenticated".into()));

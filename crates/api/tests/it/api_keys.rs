@@ -1,6 +1,6 @@
 //! API key management: who may create which keys, and what is shown of them.
 
-use belfry_api::api_keys::secret;
+use belfry_api::key_format;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _, KeyPermission};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -34,7 +34,7 @@ async fn a_new_key_works_immediately_and_its_secret_is_not_listed() {
     assert_eq!(response.status, 201, "{}", response.text);
     let created_key = response.json();
     let secret = created_key["key"].as_str().unwrap();
-    assert!(secret::is_well_formed(secret) && secret.starts_with("blf_live_"));
+    assert!(key_format::is_well_formed(secret) && secret.starts_with("blf_live_"));
     assert_eq!(
         (
             &created_key["name"],
@@ -54,7 +54,7 @@ async fn a_new_key_works_immediately_and_its_secret_is_not_listed() {
     let list_response = request_with_key(&app, &app.api_key, Method::GET, "/v1/keys", None).await;
     assert_eq!(list_response.json()["data"].as_array().unwrap().len(), 2);
     assert!(
-        !list_response.text.contains(secret) && !list_response.text.contains(&secret::hash(secret)),
+        !list_response.text.contains(secret) && !list_response.text.contains(&key_format::hash(secret)),
         "{}",
         list_response.text
     );
@@ -123,7 +123,7 @@ async fn a_key_manages_only_its_tenant_and_a_test_key_only_its_environment() {
     assert_eq!(list_key_names(&app, bootstrap_key).await.len(), 6);
 
     // A key outside the caller's scope gets the same response as one that does not exist.
-    let key_path = |key: &str| format!("/v1/keys/{}", secret::public_id(&secret::hash(key)));
+    let key_path = |key: &str| format!("/v1/keys/{}", key_format::public_id(&key_format::hash(key)));
     for (key, target_key, status) in [
         (&other_tenant_key, &app.api_key, 404),
         (&test_key, &app.api_key, 404),
@@ -164,7 +164,7 @@ async fn a_key_stored_by_an_older_version_is_still_readable() {
 
 #[tokio::test]
 async fn key_list_is_complete_and_pageable_with_over_a_thousand_tenants() {
-    let operator_key = &secret::build_key("live", [0xee; secret::RANDOM_BYTES]);
+    let operator_key = &key_format::build_key("live", [0xee; key_format::RANDOM_BYTES]);
     let app = TestApp::new().await;
     app.store
         .create(ApiKey { is_operator: true, ..api_key_record(operator_key, "acme", "live", "main", ALL_PERMISSIONS) })

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_api::ApiLimits;
-use belfry_api::request::budget::BodyBudget;
+use belfry_api::state::body_budget::BodyBudget;
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_test_support::wait::wait_until;
 use reqwest::Method;

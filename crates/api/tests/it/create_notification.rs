@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use belfry_api::api_keys::secret;
+use belfry_api::key_format;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, PurgeRequest};
@@ -191,7 +191,7 @@ async fn idempotency_keys_are_scoped_to_the_caller() {
             );
         }
     }
-    assert!(secret::is_well_formed(&app.api_key));
+    assert!(key_format::is_well_formed(&app.api_key));
 }
 
 #[tokio::test]

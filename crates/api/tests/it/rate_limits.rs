@@ -3,8 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use belfry_api::api_keys::secret;
-use belfry_api::document;
+use belfry_api::{document, key_format};
 use belfry_domain::Pace;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -92,7 +91,7 @@ async fn a_rate_limited_request_does_not_consume_its_idempotency_key() {
 async fn each_key_has_its_own_quota_and_invalid_keys_use_none() {
     let (app, _) = rate_limited_app(1).await;
     let other_key = app.create_api_key("acme", "live", "other", ALL_PERMISSIONS).await;
-    let unknown_key = secret::build_key("live", [9; secret::RANDOM_BYTES]);
+    let unknown_key = key_format::build_key("live", [9; key_format::RANDOM_BYTES]);
     let list_with_key = async |key: &str| {
         let mut request = app.request(Method::GET, LIST_PATH);
         request.builder = app.client.get(format!("http://{}{LIST_PATH}", app.addr)).bearer_auth(key);

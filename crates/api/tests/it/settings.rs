@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_admin::settings::{StoredSettings, Values};
-use belfry_api::settings::views::{SenderCheck, SettingForm, SettingView, SettingWarning};
-use belfry_api::settings::{ChangeError, EntryKey, SettingsHost};
+use belfry_api::settings_host::views::{SenderCheck, SettingForm, SettingView, SettingWarning};
+use belfry_api::settings_host::{ChangeError, EntryKey, SettingsHost};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
 use reqwest::Method;

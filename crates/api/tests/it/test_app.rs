@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use belfry_admin::Admin;
 use belfry_admin::reencryption::Reencryptor;
-use belfry_api::api_keys::secret;
-use belfry_api::request::rate_limit::CurrentRateLimit;
 use belfry_api::server::{Server, ServerLimits, ShutdownReport};
-use belfry_api::{ApiLimits, Deps, Drain};
+use belfry_api::state::rate_limit::CurrentRateLimit;
+use belfry_api::{ApiLimits, Deps, Drain, key_format};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::observe::{NoopTelemetry, TelemetryEvent, TelemetrySink};
@@ -336,9 +335,9 @@ impl TestApp {
         namespace: &str,
         permissions: &[KeyPermission],
     ) -> String {
-        let mut random_bytes = [0; secret::RANDOM_BYTES];
+        let mut random_bytes = [0; key_format::RANDOM_BYTES];
         getrandom::fill(&mut random_bytes).unwrap();
-        let key = secret::build_key(environment, random_bytes);
+        let key = key_format::build_key(environment, random_bytes);
         self.store.create(api_key_record(&key, tenant, environment, namespace, permissions)).await.unwrap();
         key
     }
@@ -399,9 +398,9 @@ pub fn api_key_record(
     namespace: &str,
     permissions: &[KeyPermission],
 ) -> ApiKey {
-    let hash = secret::hash(key);
+    let hash = key_format::hash(key);
     ApiKey {
-        id: secret::public_id(&hash),
+        id: key_format::public_id(&hash),
         name: None,
         tenant: tenant.into(),
         environment: environment.into(),

@@ -1,6 +1,6 @@
 //! Writes the stored settings in the form of a configuration file.
 
-use belfry_api::settings::views::SettingView;
+use belfry_api::settings_host::views::SettingView;
 use serde_json::{Map, Value};
 
 use super::set_key;

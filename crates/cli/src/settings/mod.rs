@@ -3,8 +3,8 @@
 mod export;
 mod set;
 
-use belfry_api::settings::views::{ProviderCheck, ProviderTestView, SenderCheck, SettingView, SettingsView};
-use belfry_api::settings::{EntryKey, Section};
+use belfry_api::settings_host::views::{ProviderCheck, ProviderTestView, SenderCheck, SettingView, SettingsView};
+use belfry_api::settings_host::{EntryKey, Section};
 use clap::{Args, Subcommand};
 use serde_json::{Map, Value, json};
 

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use belfry_api::settings::views::{FieldType, SettingForm, SettingsView};
-use belfry_api::settings::{EntryKey, MAX_ENTRY_BYTES, Section};
+use belfry_api::settings::MAX_ENTRY_BYTES;
+use belfry_api::settings_host::views::{FieldType, SettingForm, SettingsView};
+use belfry_api::settings_host::{EntryKey, Section};
 use belfry_core::text::file;
 use clap::Args;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use belfry_accept::channels::is_missing_provider;
-use belfry_accept::submission::Refusal;
+use belfry_accept::refusal::Refusal;
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use belfry_accept::brands::LoadedBrands;
 use belfry_accept::request::{AppSelection, NewNotification};
-use belfry_accept::send_window::local_time_text;
+use belfry_accept::send_at::local_time_text;
+use belfry_accept::send_window::MAX_SCHEDULE_AHEAD;
 use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_accept::submission::MAX_SCHEDULE_AHEAD;
 use belfry_accept::templates::LoadedTemplates;
 use belfry_accept::unreadable;
 use belfry_core::text::duration::ConfigDuration;

@@ -24,10 +24,11 @@ use std::sync::Arc;
 
 use belfry_accept::loader::ReferenceLoader;
 use belfry_accept::plan::{Arrival, PlanContext};
+use belfry_accept::refusal::Refusal;
 use belfry_accept::regions::find_home_region;
 use belfry_accept::response::AcceptOutcome;
 use belfry_accept::stored_recipients::RequestContext;
-use belfry_accept::submission::{Refusal, ValidationContext};
+use belfry_accept::submission::ValidationContext;
 use belfry_accept::{Candidate, Intake, unreadable};
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::flows::{FlowEvent, FlowSide, UnroutedType};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use belfry_accept::submission::MAX_NAME_CHARS;
+use belfry_accept::request::MAX_NAME_CHARS;
 use belfry_core::policy::integrations::{IntegrationTarget, TaggedDestination};
 use belfry_domain::timeline::EntryPoint;
 use belfry_request::fields::FieldProblem;

@@ -11,7 +11,7 @@ pub(super) mod relayed_headers;
 mod tests;
 
 use belfry_accept::plan::{idempotency_key_error, parse_traceparent};
-use belfry_accept::submission::MAX_NAME_CHARS;
+use belfry_accept::request::MAX_NAME_CHARS;
 use belfry_core::policy::integrations::{Destination, SmtpRules};
 use belfry_domain::timeline::EntryPoint;
 use belfry_request::address;

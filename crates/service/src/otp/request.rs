@@ -1,7 +1,7 @@
 //! Parses a request for a login code and builds the notification request for it.
 
-use belfry_accept::channels::parse_channel;
-use belfry_accept::submission::AddressSlot;
+use belfry_accept::address_slot::AddressSlot;
+use belfry_accept::channel_names::parse_channel;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::escalation::{Escalation, EscalationStep, SkipCondition};

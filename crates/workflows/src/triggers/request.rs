@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use belfry_accept::channels::channel_list;
+use belfry_accept::channel_names::channel_list;
 use belfry_accept::inline::attachment_list;
-use belfry_accept::request::{AppSelection, NewNotification, label};
-use belfry_accept::submission::{MAX_METADATA_BYTES, MAX_NAME_CHARS};
+use belfry_accept::request::{AppSelection, MAX_METADATA_BYTES, MAX_NAME_CHARS, NewNotification, label};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_directory::recipients::guests::id_recipient_or_guest;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_accept::submission::MAX_NAME_CHARS;
+use belfry_accept::request::MAX_NAME_CHARS;
 use belfry_core::crypto::secret::Secret;
 use belfry_core::facts::{EventFact, Fact};
 use belfry_core::policy::PolicySource;

@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, 
 use tokio::net::TcpStream;
 
 use crate::request::body::MAX_BODY_WITH_ATTACHMENTS_BYTES;
-use crate::request::budget::ReceiveReservation;
+use crate::state::body_budget::ReceiveReservation;
 
 /// Maximum length of a command line, in bytes. Longer lines within an email are read in pieces.
 const MAX_LINE_BYTES: u64 = 4096;

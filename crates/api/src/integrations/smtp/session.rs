@@ -21,9 +21,9 @@ use super::reply;
 use crate::integrations::relay;
 use crate::problem::{Code, Problem};
 use crate::request::body::MAX_BODY_WITH_ATTACHMENTS_BYTES;
-use crate::request::budget::{BodySender, BodySize, ReceiveReservation};
-use crate::request::rate_limit::RateLimitHeaders;
 use crate::state::SharedApi;
+use crate::state::body_budget::{BodySender, BodySize, ReceiveReservation};
+use crate::state::rate_limit::RateLimitHeaders;
 
 const MAX_FAILED_LOGINS: u8 = 3;
 /// Maximum commands between two emails: enough for the maximum number of recipients, plus as many rejected ones.

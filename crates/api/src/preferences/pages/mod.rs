@@ -13,7 +13,7 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use utoipa::ToSchema;
 
-use crate::openapi::PageProblems;
+use crate::annotations::PageProblems;
 use crate::state::SharedApi;
 use topics::TopicRequest;
 pub(crate) use view::invalid_link_page;

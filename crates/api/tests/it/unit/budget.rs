@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use belfry_api::request::budget::{
+use belfry_api::state::body_budget::{
     BodyBudget, BodySender, BodySize, DEFAULT_BUDGET_BYTES, OverBudget, ProcessingReservation, ReceiveReservation,
     UNCHARGED_BYTES,
 };

@@ -1,6 +1,6 @@
 //! The format and checksum of API keys.
 
-use belfry_api::api_keys::secret::{RANDOM_BYTES, build_key, environment_error, is_well_formed};
+use belfry_api::key_format::{RANDOM_BYTES, build_key, environment_error, is_well_formed};
 
 #[test]
 fn key_format_is_stable() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use axum::http::HeaderMap;
-use belfry_api::request::rate_limit::{ApiRateLimiter, CALLS_PER_EVICTION, RateLimitError};
+use belfry_api::state::rate_limit::{ApiRateLimiter, CALLS_PER_EVICTION, RateLimitError};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_domain::{Pace, UnixMs};
 

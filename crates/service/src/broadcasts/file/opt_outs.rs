@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher as _;
 
-use belfry_accept::channels::parse_channel;
+use belfry_accept::channel_names::parse_channel;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::AddressKind;
