@@ -69,8 +69,13 @@ fn crates_have_only_allowed_dependencies() {
 
 #[test]
 fn no_feature_imports_itself_through_another() {
-    let folder = "crates/service/src";
-    assert_eq!(feature_cycles::find_modules_in_cycles(folder, &source::files_in(folder, ".rs")), [""; 0]);
+    for folder in ["crates/accept/src", "crates/api/src", "crates/service/src"] {
+        assert_eq!(
+            feature_cycles::find_modules_in_cycles(folder, &source::files_in(folder, ".rs")),
+            [""; 0],
+            "{folder}"
+        );
+    }
 }
 
 #[test]
