@@ -7,7 +7,7 @@ use std::time::Duration;
 use belfry_admin::Admin;
 use belfry_admin::alerts::{AlertPlan, Alerts};
 use belfry_admin::heartbeat::NodeWarning;
-use belfry_admin::settings::StoredSettings;
+use belfry_admin::settings::{StoredEntry, StoredSettings};
 use belfry_api::health::OLDER_FORMAT_WARNING;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::network::{Network, Proxy};
@@ -74,6 +74,10 @@ impl SettingsSnapshot {
     /// Returns the settings that this node has kept after the store lost them.
     pub fn lost_settings(&self) -> Option<&StoredSettings> {
         self.settings.as_ref().ok().filter(|_| self.is_lost)
+    }
+
+    fn provider(&self, name: &str) -> Option<&StoredEntry> {
+        self.settings.as_ref().ok()?.entries.get(&format!("providers.{name}"))
     }
 
     pub fn apply_to(&self, file_config: &Config, build_check: crate::config::stored::BuildCheck<'_>) -> Config {
@@ -199,7 +203,8 @@ impl LiveConfig {
         self.workflow_definitions.set_folder(folder);
         self.queue_signals.transports.send_replace(config.transports.clone());
         self.api_rate_limit.send_replace(config.api_rate_limit());
-        self.activate(loaded, policy);
+        // Any provider's credential files may have changed.
+        self.activate(loaded, policy, |_| true);
         Ok(())
     }
 
@@ -226,7 +231,8 @@ impl LiveConfig {
             // A file that a provider reads, such as its `ca_file`, has become invalid. The next poll tries again.
             Err(error) => return Err(StoreError::Unavailable(format!("cannot apply settings: {error:#}").into())),
         };
-        self.activate(loaded, policy);
+        let snapshot = loaded.snapshot.clone();
+        self.activate(loaded, policy, |provider| snapshot.provider(provider) != current.snapshot.provider(provider));
         self.recorder.record(&TelemetryEvent::Reloaded);
         // Announced afterwards, because the node that stored the change waits for this.
         let catalog = self.template_catalog.borrow().clone();
@@ -291,7 +297,11 @@ impl LiveConfig {
         }
     }
 
-    pub(super) fn activate(&self, loaded: LoadedConfig, policy: Policy) {
+    /// Closes the circuits of the providers for which `is_reconfigured` holds, and of those that were removed. The
+    /// others keep theirs, because adding a backup does not repair the provider that is down.
+    pub(super) fn activate(&self, loaded: LoadedConfig, policy: Policy, is_reconfigured: impl Fn(&str) -> bool) {
+        let mut reset_providers = Vec::from_iter(self.policy_manager.effective.borrow().providers.keys().cloned());
+        reset_providers.retain(|name| is_reconfigured(name) || !policy.providers.contains_key(name));
         self.recorder.set_label_names(label_names(&loaded.config));
         report_certificates(&policy, &*self.recorder);
         self.policy_manager.set_configured(policy);
@@ -300,7 +310,9 @@ impl LiveConfig {
             self.alerts.plan.send_replace(loaded.alert_plan.clone());
         }
         self.current.send_replace(Arc::new(loaded));
-        self.engine.get().inspect(|engine| engine.reset_circuits());
+        if let Some(engine) = self.engine.get() {
+            reset_providers.iter().for_each(|provider| engine.reset_circuits(provider));
+        }
         self.report_config_warnings();
     }
 

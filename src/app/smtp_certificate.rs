@@ -48,7 +48,7 @@ impl LiveConfig {
         file_config.integrations.smtp = renewed;
         let build = LoadedConfig::build(file_config, current.snapshot.clone(), &self.provider_factory, self.address);
         let (loaded, policy) = build.await.map_err(to_warning)?;
-        self.activate(loaded, policy);
+        self.activate(loaded, policy, |_| false);
         self.recorder.record(&TelemetryEvent::Reloaded);
         Ok(())
     }

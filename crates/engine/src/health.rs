@@ -173,13 +173,9 @@ impl ProviderHealthTracker {
             .record_failure(CircuitOpenReason::Failing, now)
     }
 
-    /// Closes the circuits whose cause a reload may have fixed, and returns them as (provider, service) pairs.
-    pub(super) fn reset_after_reload(&self, now: MonotonicTime) -> Vec<(String, Option<UpstreamService>)> {
-        let mut closed_circuits = Vec::new();
-        for (provider, provider_circuits) in self.circuits().iter_mut() {
-            closed_circuits.extend(provider_circuits.reset(now).map(|service| (provider.clone(), service)));
-        }
-        closed_circuits
+    /// Closes those of the provider's circuits whose cause a reload may have fixed. See [`ProviderCircuits::reset`].
+    pub(super) fn reset(&self, provider: &str, now: MonotonicTime) -> Vec<Option<UpstreamService>> {
+        self.circuits().get_mut(provider).map(|circuits| circuits.reset(now).collect()).unwrap_or_default()
     }
 
     /// Makes the provider's open circuits due for a trial call now.
@@ -283,7 +279,8 @@ mod tests {
         // Healthy services are not tracked.
         health.record("web", Some(&service(2)), &accepted_outcome(), at(9));
         assert_eq!(health.circuits()["web"].service_breakers.len(), 1);
-        assert_eq!(health.reset_after_reload(at(9)), [("web".to_owned(), Some(service(1)))]);
+        assert_eq!(health.reset("other", at(9)), []);
+        assert_eq!(health.reset("web", at(9)), [Some(service(1))]);
         assert_eq!(health.service_allowance("web", &service(1), at(9)), CallAllowance::AtMost(2));
     }
 

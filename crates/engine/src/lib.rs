@@ -330,15 +330,15 @@ impl Engine {
         self.state.refusals.close_idle(clock.monotonic(), clock.now());
     }
 
-    /// Closes every circuit, because providers were reconfigured and may work now. The backlog behind an open circuit
+    /// Closes every circuit of a provider that was reconfigured and may work now. The backlog behind an open circuit
     /// is sent at a gradually increasing rate.
-    pub fn reset_circuits(&self) {
-        for (provider, service) in self.state.health.reset_after_reload(self.state.deps.clock.monotonic()) {
-            self.state.emit_circuit_closed(&provider, service);
+    pub fn reset_circuits(&self, provider: &str) {
+        for service in self.state.health.reset(provider, self.state.deps.clock.monotonic()) {
+            self.state.emit_circuit_closed(provider, service);
         }
-        self.state.refusals.close_all();
-        self.state.tokens.reset_all();
-        self.state.bounces.reset_all();
+        self.state.refusals.close_all(provider);
+        self.state.tokens.reset(provider);
+        self.state.bounces.reset(provider);
         self.state.wake_claimer.notify_one();
     }
 }

@@ -72,11 +72,12 @@ impl BounceTracker {
             .collect()
     }
 
-    /// Resets spike detection after a reload, since providers were reconfigured.
-    pub(super) fn reset_all(&self) {
-        self.lock()
-            .values_mut()
-            .for_each(|state| (state.spike_detector, state.in_spike) = (RejectionSpikeDetector::default(), false));
+    /// Resets spike detection for a provider that was reconfigured.
+    pub(super) fn reset(&self, provider: &str) {
+        if let Some(state) = self.lock().get_mut(provider) {
+            state.spike_detector = RejectionSpikeDetector::default();
+            state.in_spike = false;
+        }
     }
 }
 

@@ -122,9 +122,11 @@ impl TokenTracker {
         }
     }
 
-    /// Resets spike detection for all providers after a reload.
-    pub(super) fn reset_all(&self) {
-        self.lock().values_mut().for_each(|state| state.spike_detector = RejectionSpikeDetector::default());
+    /// Resets spike detection for a provider that was reconfigured.
+    pub(super) fn reset(&self, provider: &str) {
+        if let Some(state) = self.lock().get_mut(provider) {
+            state.spike_detector = RejectionSpikeDetector::default();
+        }
     }
 
     /// Records that the provider asked for no calls to this address before `until`.

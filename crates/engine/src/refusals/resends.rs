@@ -140,8 +140,8 @@ impl ResendGates {
         ResendAdmission::Trial(ResendTrial { gates: self, keys })
     }
 
-    pub fn remove_if(&self, should_remove: impl Fn(&ResendGate) -> bool) {
-        for (key, mut tracked) in self.lock().extract_if(.., |_, tracked| should_remove(&tracked.gate)) {
+    pub fn remove_if(&self, should_remove: impl Fn(&CircuitKey, &ResendGate) -> bool) {
+        for (key, mut tracked) in self.lock().extract_if(.., |key, tracked| should_remove(key, &tracked.gate)) {
             self.report_closed(&key, &mut tracked);
         }
     }

@@ -161,8 +161,8 @@ impl RefusalTracker {
     }
 
     pub(crate) fn close_idle(&self, now: MonotonicTime, wall_now: UnixMs) {
-        self.resends.remove_if(|gate| gate.is_idle(wall_now));
-        self.unknowns.end_if(|streak| streak.is_idle(now));
+        self.resends.remove_if(|_, gate| gate.is_idle(wall_now));
+        self.unknowns.end_if(|_, streak| streak.is_idle(now));
         for (provider, state) in self.lock().iter_mut() {
             for (sender, _) in state.senders.extract_if(.., |_, circuit| circuit.is_idle(now)) {
                 self.emit_closed(provider, sender);
@@ -175,11 +175,11 @@ impl RefusalTracker {
         }
     }
 
-    /// Closes every circuit after a reload, which may have fixed the cause.
-    pub(crate) fn close_all(&self) {
-        self.unknowns.end_if(|_| true);
-        self.resends.remove_if(|_| true);
-        for (provider, state) in self.lock().iter_mut() {
+    /// Closes every circuit of the provider after a reload, which may have fixed the cause.
+    pub(crate) fn close_all(&self, provider: &str) {
+        self.unknowns.end_if(|key, _| key.provider == provider);
+        self.resends.remove_if(|key, _| key.provider == provider);
+        if let Some(state) = self.lock().get_mut(provider) {
             std::mem::take(&mut state.senders).into_keys().for_each(|sender| self.emit_closed(provider, sender));
             for (account, streak) in &mut state.streaks {
                 if streak.close() {
@@ -269,7 +269,9 @@ mod tests {
         assert_eq!(*counter.0.lock().unwrap(), MAX_SENDERS);
         tracker.close_idle(Duration::from_secs(600 + 289), UnixMs(0));
         assert_eq!(*counter.0.lock().unwrap(), 10);
-        tracker.close_all();
+        tracker.close_all("mail");
+        assert_eq!(*counter.0.lock().unwrap(), 10);
+        tracker.close_all("texts");
         assert_eq!((*counter.0.lock().unwrap(), tracker.has_refusals("texts")), (0, false));
     }
 }

@@ -58,8 +58,8 @@ impl UnknownStreaks {
         self.emit_closed(self.lock().remove_entry(campaign));
     }
 
-    pub fn end_if(&self, should_end: impl Fn(&UnknownStreak) -> bool) {
-        self.emit_closed(self.lock().extract_if(.., |_, streak| should_end(streak)));
+    pub fn end_if(&self, should_end: impl Fn(&CircuitKey, &UnknownStreak) -> bool) {
+        self.emit_closed(self.lock().extract_if(.., |key, streak| should_end(key, streak)));
     }
 
     pub fn allow_trials_now(&self, provider: &str) {
