@@ -51,10 +51,11 @@ impl PolicyManager {
         }
         self.effective.send_replace(Arc::new(new_overrides.apply_to(configured_policy.clone())));
         for (provider, provider_override) in &new_overrides.0 {
-            if provider_override.trial_requested_at
-                > current_overrides.0.get(provider).and_then(|previous_override| previous_override.trial_requested_at)
-            {
+            let previous = current_overrides.0.get(provider).cloned().unwrap_or_default();
+            if provider_override.trial_requested_at > previous.trial_requested_at {
                 engine.request_trial_call(provider);
+            } else if provider_override.diverted && *provider_override != previous {
+                engine.recheck_waiting(provider);
             }
         }
         *current_overrides = new_overrides;

@@ -91,6 +91,7 @@ impl ProviderFactory {
             outbox_names: outboxes.map(|(name, _)| name.clone()).collect(),
             routes: parts.routes,
             route_rules: parts.route_rules,
+            backups: config.backups(),
             environments: parts.environments,
             held: config.stored.held.clone(),
             links: config.link_policy(listen_address),

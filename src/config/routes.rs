@@ -1,6 +1,8 @@
 //! Routes for a channel with several providers, which either fail over to each other or serve devices of different
 //! apps.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use belfry_core::policy::{OUTBOX_PROVIDER, Route};
 use belfry_domain::ChannelKind;
 use belfry_provider_kit::kind::DeviceScope;
@@ -14,15 +16,37 @@ impl Config {
                 self.providers.get(name).map(|provider| provider.settings.device_scope()).unwrap_or_default();
             let weight = channel.weights.get(name).copied().unwrap_or_default();
             Route {
-                provider: name.clone(),
                 app,
                 environment,
                 weight,
                 slow_after: channel.slow_after.map(|threshold| threshold.0),
-                diverted: false,
+                ..Route::unrestricted(name)
             }
         };
         channel.providers.iter().map(to_route).collect()
+    }
+
+    /// Returns the value of [`belfry_core::policy::Policy::backups`].
+    #[must_use]
+    pub fn backups(&self) -> BTreeMap<String, Vec<String>> {
+        let mut backups = BTreeMap::new();
+        for (kind, channel) in self.channels.iter().filter(|(kind, _)| kind.fails_over()) {
+            let lists = Vec::from_iter(channel.routes.iter().map(|route| &route.providers).chain([&channel.providers]));
+            let used = BTreeSet::from_iter(lists.iter().copied().flatten());
+            let unused = self.providers.iter().filter(|(name, provider)| {
+                provider.sends_on(*kind) && !used.contains(name) && !self.stored.held.providers.contains(*name)
+            });
+            for provider in &used {
+                let can_join = |candidate: &&String| {
+                    let members = lists.iter().copied().filter(|list| list.contains(provider)).flatten();
+                    let mut routes = members.map(Route::unrestricted);
+                    routes.all(|route| find_conflict(self, *kind, &route, &Route::unrestricted(*candidate)).is_none())
+                };
+                let names = unused.clone().map(|(name, _)| name).filter(can_join);
+                backups.insert((*provider).clone(), names.cloned().collect());
+            }
+        }
+        backups
     }
 }
 

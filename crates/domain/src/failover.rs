@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::class::Class;
 use crate::delivery::Delivery;
 use crate::key::NotificationId;
 use crate::lane::named_enum;
@@ -42,7 +43,7 @@ impl FailoverCause {
 pub struct FailoverTarget {
     pub provider: String,
     pub cause: FailoverCause,
-    /// Whether the delivery's class has `failover_after_unknown`.
+    /// Whether the delivery's class has `failover_after_unknown`, or an operator has accepted the risk of a duplicate.
     pub allowed_after_unknown: bool,
 }
 
@@ -100,6 +101,14 @@ impl SlownessTracker {
 }
 
 impl Delivery {
+    /// Whether another provider may send the message. It could not deduplicate a call that may have arrived, so such a
+    /// message moves only if that is `allowed_after_unknown`, and never in an at-most-once class.
+    #[must_use]
+    pub fn may_fail_over(&self, class: &Class, allowed_after_unknown: bool) -> bool {
+        let risks_duplicate = self.maybe_sent && (class.is_at_most_once() || !allowed_after_unknown);
+        !risks_duplicate && !self.is_reported_accepted()
+    }
+
     /// Returns the current send's failovers as `(previous provider, cause, earliest time to return to it)`.
     fn failovers(&self) -> impl Iterator<Item = (&str, FailoverCause, UnixMs)> {
         self.timeline.entries_for_send(self.send).iter().filter_map(|entry| match &entry.event {

@@ -12,7 +12,7 @@ use belfry_core::ports::deliveries::Claim;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::{FailoverCause, FailoverTarget, SlownessTracker, choose_weighted, is_provider_failure};
 use belfry_domain::subject::CallSubject;
-use belfry_domain::{Delivery, DeliveryEvent, pause};
+use belfry_domain::{Class, Delivery, DeliveryEvent, pause};
 
 use crate::EngineState;
 use crate::calls::{CallLimiter, CallSlot};
@@ -104,6 +104,7 @@ pub(super) struct Failover<'a> {
     pub engine: &'a EngineState,
     pub peers: &'a [Route],
     pub delivery: &'a Delivery,
+    pub class: &'a Class,
     pub subject: CallSubject<'a>,
     /// `None` if it could not be read.
     pub consent: Option<&'a Consent>,
@@ -143,13 +144,20 @@ impl Failover<'_> {
     /// loop.
     fn operator_failover_target(&self) -> Option<FailoverTarget> {
         let current_provider = &self.delivery.lane.provider;
-        if self.delivery.maybe_sent || self.delivery.is_reported_accepted() {
-            return None;
-        }
         let choose_untried_peer = |cause, only_provider| {
-            self.choose_peer(only_provider, cause)
-                .filter(|target| !self.delivery.has_failed_over_from(&target.provider))
+            self.choose_peer(only_provider, cause).filter(|target| {
+                self.delivery.may_fail_over(self.class, target.allowed_after_unknown)
+                    && !self.delivery.has_failed_over_from(&target.provider)
+            })
         };
+        let divert = || {
+            let is_diverted = self.current_route().is_some_and(|route| route.diverted);
+            is_diverted.then(|| choose_untried_peer(FailoverCause::Diverted, None))?
+        };
+        // A trial is no reason to risk a duplicate.
+        if !self.delivery.may_fail_over(self.class, false) {
+            return divert();
+        }
         let mut requested_trials = self.engine.requested_trials();
         requested_trials.retain(|provider| !self.engine.is_healthy(provider));
         if requested_trials.remove(current_provider) {
@@ -163,10 +171,11 @@ impl Failover<'_> {
             return Some(target);
         }
         drop(requested_trials);
-        self.peers
-            .iter()
-            .any(|peer| peer.diverted && peer.provider == *current_provider)
-            .then(|| choose_untried_peer(FailoverCause::Diverted, None))?
+        divert()
+    }
+
+    fn current_route(&self) -> Option<&Route> {
+        self.peers.iter().find(|peer| peer.provider == self.delivery.lane.provider)
     }
 
     /// Adds a failover target to a call's result if the failure was the provider's.
@@ -177,9 +186,7 @@ impl Failover<'_> {
     }
 
     fn record_latency(&self, provider: &str, duration: Duration) {
-        if let Some(slow_after) =
-            self.peers.iter().find(|peer| peer.provider == provider).and_then(|peer| peer.slow_after)
-        {
+        if let Some(slow_after) = self.current_route().and_then(|route| route.slow_after) {
             let now = self.engine.deps.clock.monotonic();
             let mut statuses = self.engine.latency_statuses();
             statuses.entry(provider.to_owned()).or_default().slowness.record(duration > slow_after, now);
@@ -226,6 +233,8 @@ impl Failover<'_> {
             .filter(|(_, penalties)| *penalties == lowest_penalties)
             .map(|(peer, _)| (&peer.provider, peer.weight));
         let provider = choose_weighted(best_peers, self.delivery.notification)?.clone();
-        Some(FailoverTarget { provider, cause, allowed_after_unknown: rules.failover_after_unknown })
+        let allowed_after_unknown =
+            rules.failover_after_unknown || self.current_route().is_some_and(|route| route.diverts_unconfirmed);
+        Some(FailoverTarget { provider, cause, allowed_after_unknown })
     }
 }

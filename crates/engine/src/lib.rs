@@ -26,6 +26,7 @@ mod pages;
 mod pauses;
 mod permits;
 mod provider_lookup;
+mod provider_recheck;
 mod rate_limiter;
 mod receipt_polling;
 mod receipts;
@@ -185,6 +186,7 @@ pub(crate) struct EngineState {
     held_lanes: watch::Sender<Vec<Lane>>,
     /// Wakes the claimer after a change to a permit or a circuit, or after a reclaim.
     wake_claimer: Notify,
+    recheck_requests: provider_recheck::RecheckRequests,
 }
 
 /// A running engine.
@@ -242,6 +244,7 @@ impl Engine {
             orphaned_lanes: watch::channel(Vec::new()).0,
             held_lanes: watch::channel(Vec::new()).0,
             wake_claimer: Notify::new(),
+            recheck_requests: provider_recheck::RecheckRequests::default(),
             settings,
             deps,
         });
@@ -255,6 +258,7 @@ impl Engine {
         }
         if roles.sweep {
             state.spawn_supervised("resume", resume::run);
+            state.spawn_supervised("provider recheck", provider_recheck::run);
             state.spawn_supervised("expiry", expiry::run);
         }
         match roles {
@@ -316,6 +320,12 @@ impl Engine {
         self.state.health.schedule_trial_now(provider, self.state.deps.clock.monotonic());
         self.state.refusals.allow_trials_now(provider, self.state.deps.clock.monotonic());
         self.state.requested_trials().insert(provider.to_owned());
+        self.recheck_waiting(provider);
+    }
+
+    /// Ends the waits that the provider's failure caused, because an operator has diverted it or requested a trial.
+    pub fn recheck_waiting(&self, provider: &str) {
+        self.state.recheck_requests.add(provider);
         self.state.wake_claimer.notify_one();
     }
 

@@ -13,7 +13,7 @@ use belfry_core::ports::due::DueQuery;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::pause::{Pause, paused_until};
 use belfry_domain::subject::CallSubject;
-use belfry_domain::{Delivery, DeliveryEvent, Lane, Notification, StepContext, UnixMs, step};
+use belfry_domain::{Delivery, DeliveryEvent, Notification, StepContext, UnixMs, step};
 
 use crate::EngineState;
 use crate::settle::SharedState;
@@ -63,29 +63,30 @@ async fn resume_all_lanes(engine: &EngineState, worker: &WorkerContext) -> Resul
     let context = engine.step_context(None);
     for depth in engine.deps.deliveries.without_history().queue_depths().await?.lanes {
         if depth.waiting > 0 {
-            resume_lane(engine, depth.lane, context, worker).await?;
+            // No pause defers a delivery for longer.
+            let until = context.now.plus(Pause::MAX_RECHECK_INTERVAL + CLOCK_SKEW_MARGIN);
+            let query = DueQuery { lane: depth.lane, after: context.now, until, limit: max_batch_size() };
+            bring_forward(engine, query, worker, |delivery, notification| {
+                resume(engine, delivery, notification, context)
+            })
+            .await?;
         }
     }
     Ok(())
 }
 
-/// Resumes one lane's deliveries. Reads only the deliveries that come due within the longest recheck interval, since no
-/// pause defers a delivery for longer.
-async fn resume_lane(
+/// Reads every page of `query`, and stores the deliveries that `reschedule` returns.
+pub(super) async fn bring_forward(
     engine: &EngineState,
-    lane: Lane,
-    context: StepContext,
+    mut query: DueQuery,
     worker: &WorkerContext,
+    reschedule: impl Fn(&Delivery, &Notification) -> Option<Delivery>,
 ) -> Result<(), StoreError> {
-    let until = context.now.plus(Pause::MAX_RECHECK_INTERVAL + CLOCK_SKEW_MARGIN);
-    let mut query = DueQuery { lane, after: context.now, until, limit: max_batch_size() };
     while !engine.is_draining() {
         let page = engine.deps.pauses.store().list_earliest_due(query.clone()).await?;
         let (Some((first_delivery, _)), Some((last_delivery, _))) = (page.first(), page.last()) else { break };
-        let resumed_deliveries: Vec<Delivery> = page
-            .iter()
-            .filter_map(|(delivery, notification)| resume(engine, delivery, notification, context))
-            .collect();
+        let resumed_deliveries: Vec<Delivery> =
+            page.iter().filter_map(|(delivery, notification)| reschedule(delivery, notification)).collect();
         let results = if resumed_deliveries.is_empty() {
             Vec::new()
         } else {

@@ -61,6 +61,8 @@ pub struct Policy {
     pub routes: BTreeMap<ChannelKind, Vec<Route>>,
     /// Each channel's rules that select providers by class, tenant and brand. A channel with rules is also in `routes`.
     pub route_rules: BTreeMap<ChannelKind, Vec<routing::RouteRule>>,
+    /// By provider: the providers that no route uses, and that could take over its messages.
+    pub backups: BTreeMap<String, Vec<String>>,
     pub environments: BTreeMap<String, EnvironmentRule>,
     pub held: held::HeldMessages,
     pub links: LinkPolicy,
@@ -104,6 +106,8 @@ pub struct Route {
     pub slow_after: Option<Duration>,
     /// Whether an operator has diverted this provider's messages to the route's other providers.
     pub diverted: bool,
+    /// Whether the diversion includes the at-least-once messages that may have arrived.
+    pub diverts_unconfirmed: bool,
 }
 
 impl Route {
@@ -329,12 +333,9 @@ mod tests {
     #[test]
     fn devices_are_routed_by_app_and_environment() {
         let route = |provider: &str, app: &str, environment: &str| Route {
-            weight: 0,
-            slow_after: None,
-            diverted: false,
-            provider: provider.into(),
             app: Some(app.into()),
             environment: Some(environment.into()),
+            ..Route::unrestricted(provider)
         };
         let routes = vec![
             route("shop", "com.shop", "production"),

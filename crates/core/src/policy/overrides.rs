@@ -7,7 +7,7 @@ use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::{Key, Pace, PacePlan, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use super::Policy;
+use super::{Policy, Route};
 use crate::crypto::vault::{Document, Vault};
 use crate::ports::StoreError;
 
@@ -21,6 +21,12 @@ pub struct ProviderOverride {
     pub rate: Option<u32>,
     /// Whether the provider's messages are sent through another provider of their route, where there is one.
     pub diverted: bool,
+    /// One of the provider's [`Policy::backups`], which joins its routes for the diversion. Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<String>,
+    /// See [`Route::diverts_unconfirmed`]. Needs store format 0.7.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub diverts_unconfirmed: bool,
     /// When a trial call on the provider's open circuit was last requested. A different value is a new request.
     #[serde(rename = "tried_at")]
     pub trial_requested_at: Option<UnixMs>,
@@ -62,14 +68,19 @@ impl ProviderOverrides {
     /// Applies the overrides to a configuration. Overrides for providers that it lacks are ignored.
     #[must_use]
     pub fn apply_to(&self, mut policy: Policy) -> Policy {
+        // Backups join first, because they can have overrides too.
+        for (name, overrides) in &self.0 {
+            overrides.backup.iter().for_each(|backup| policy.add_backup(name, backup));
+        }
         for (name, overrides) in &self.0 {
             if let (Some(provider), Some(limit)) = (policy.providers.get_mut(name), overrides.rate_limit()) {
                 provider.pace =
                     Some(provider.pace.take().map_or(PacePlan::from(limit), |configured| configured.capped_at(limit)));
             }
-            let rule_providers = policy.route_rules.values_mut().flatten().map(|rule| &mut rule.providers);
-            let routes = policy.routes.values_mut().chain(rule_providers).flatten();
-            routes.filter(|route| route.provider == *name).for_each(|route| route.diverted = overrides.diverted);
+            for route in policy.provider_lists_mut().flatten().filter(|route| route.provider == *name) {
+                route.diverted = overrides.diverted;
+                route.diverts_unconfirmed = overrides.diverted && overrides.diverts_unconfirmed;
+            }
         }
         policy
     }

@@ -98,6 +98,23 @@ impl Policy {
         self.routes.get(&channel).into_iter().chain(rules.map(|rule| &rule.providers))
     }
 
+    pub(super) fn provider_lists_mut(&mut self) -> impl Iterator<Item = &mut Vec<Route>> {
+        let rules = self.route_rules.values_mut().flatten();
+        self.routes.values_mut().chain(rules.map(|rule| &mut rule.providers))
+    }
+
+    /// Adds `backup` to every route of `provider`, unless it is no longer one of that provider's backups.
+    pub(super) fn add_backup(&mut self, provider: &str, backup: &str) {
+        if !self.backups.get(provider).is_some_and(|backups| backups.iter().any(|name| name == backup)) {
+            return;
+        }
+        for routes in self.provider_lists_mut() {
+            if includes_provider(routes, provider) && !includes_provider(routes, backup) {
+                routes.push(Route::unrestricted(backup));
+            }
+        }
+    }
+
     /// Returns the providers between which this message can fail over, including `provider`. Empty if there is no other
     /// provider.
     #[must_use]
@@ -275,6 +292,18 @@ mod tests {
             provider_names(policy.channel_providers(EMAIL).filter(|route| route.diverted)),
             ["standby", "standby"]
         );
+    }
+
+    #[test]
+    fn a_backup_joins_only_the_routes_of_the_diverted_provider() {
+        let policy = Policy { backups: [("bulk".to_owned(), vec!["spare".to_owned()])].into(), ..policy() };
+        let divert_to = |backup: &str| {
+            let diverted = ProviderOverride { diverted: true, backup: Some(backup.into()), ..Default::default() };
+            ProviderOverrides([("bulk".to_owned(), diverted)].into()).apply_to(policy.clone())
+        };
+        assert_eq!(provider_names(divert_to("spare").peers_in_any_route("spare")), ["bulk", "standby"]);
+        assert_eq!(divert_to("removed").route_rules, divert_to("main").route_rules);
+        assert!(divert_to("removed").peers_in_any_route("removed").next().is_none());
     }
 
     #[test]

@@ -32,6 +32,8 @@ pub enum DeliveryEvent {
     Released,
     /// The delivery was deferred by a pause, and no pause applies to it any more.
     Resumed,
+    /// The delivery waits for a failing provider, which an operator has now diverted or asked to try again.
+    ProviderOverridden,
     /// The delivery's provider is no longer configured; another one now serves its channel.
     Rerouted(Lane),
     /// Applies `preceding_event`; if the delivery then waits, it may move to another provider.

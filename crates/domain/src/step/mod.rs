@@ -169,6 +169,7 @@ impl TransitionBuilder<'_> {
             }
             DeliveryEvent::Released => self.on_released()?,
             DeliveryEvent::Resumed => self.on_resumed()?,
+            DeliveryEvent::ProviderOverridden => self.on_provider_overridden()?,
             DeliveryEvent::Rerouted(lane) => self.on_rerouted(lane)?,
             DeliveryEvent::FailedOver { preceding_event, target } => {
                 self.apply(*preceding_event).map(|()| self.fail_over(target))?

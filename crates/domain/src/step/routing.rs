@@ -24,10 +24,8 @@ impl TransitionBuilder<'_> {
     /// backoff. Without the backoff, two failing providers would pass it back and forth.
     pub(super) fn fail_over(&mut self, target: FailoverTarget) {
         let delivery = &self.updated;
-        let risks_duplicate = delivery.maybe_sent && (self.class.is_at_most_once() || !target.allowed_after_unknown);
         if !delivery.state.is_waiting()
-            || risks_duplicate
-            || delivery.is_reported_accepted()
+            || !delivery.may_fail_over(self.class, target.allowed_after_unknown)
             || delivery.earliest_failback_at(&target.provider) > Some(delivery.due_at)
         {
             return;
@@ -47,6 +45,18 @@ impl TransitionBuilder<'_> {
             self.context.now,
             TimelineEvent::FailedOver { from: previous_provider, to: target.provider, cause, until: failback_at },
         );
+    }
+
+    /// Ends a wait that the provider's failure caused. The due time never moves later, so a delivery that is on hold
+    /// after a restore from backup stays on hold.
+    pub(super) fn on_provider_overridden(&mut self) -> Result<(), StepError> {
+        use DeferReason::{Breaker, Budget, Retry, Sender};
+        if !matches!(self.updated.state, State::Deferred { reason: Retry | Budget | Breaker | Sender, .. }) {
+            return Err(self.invalid_state());
+        }
+        self.updated.due_at = self.updated.due_at.min(self.context.now);
+        self.requeue();
+        Ok(())
     }
 
     /// Points the delivery at the endpoint's new URL, ending any wait caused by the old URL.

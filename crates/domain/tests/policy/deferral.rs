@@ -71,6 +71,21 @@ fn resuming_brings_forward_only_a_delivery_that_a_pause_deferred() {
     }
 }
 
+#[test]
+fn a_provider_override_ends_only_the_waits_that_a_failure_caused() {
+    let class = class(SendOrder::SendThenRecord);
+    let until = NOW.plus(Duration::from_secs(30));
+    let is_brought_forward = |reason: &DeferReason| {
+        let delivery = apply_verdict(&new_delivery(&class), &class, AdmissionVerdict::Defer { until, reason: *reason });
+        let result = step(&delivery, &class, DeliveryEvent::ProviderOverridden, step_context(false));
+        result.is_ok_and(|transition| (transition.next.state, transition.next.due_at) == (State::Queued, NOW))
+    };
+    assert_eq!(
+        Vec::from_iter(DeferReason::ALL.iter().copied().filter(is_brought_forward)),
+        [DeferReason::Retry, DeferReason::Budget, DeferReason::Breaker, DeferReason::Sender]
+    );
+}
+
 /// The early recheck notices a configuration reload that raised the cap's limit or removed the quiet hours.
 #[test]
 fn cap_and_quiet_hours_deferrals_are_rechecked_early_but_report_their_full_length() {

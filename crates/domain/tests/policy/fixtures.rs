@@ -360,6 +360,7 @@ fn operator_events() -> Vec<(String, DeliveryEvent)> {
         |request| DeliveryEvent::OperatorAction { actor: "key_1".to_owned(), action: action(1, request) };
     let mut cases: Vec<(String, DeliveryEvent)> = vec![
         ("pause lifted".into(), DeliveryEvent::Resumed),
+        ("provider diverted".into(), DeliveryEvent::ProviderOverridden),
         ("redrive".into(), action_event(ActionRequest::Redrive { after_send: 1 })),
         ("redrive of an older send".into(), action_event(ActionRequest::Redrive { after_send: 0 })),
         ("send again".into(), action_event(ActionRequest::SendAgain { after_send: 1 })),

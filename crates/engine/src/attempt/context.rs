@@ -95,7 +95,14 @@ impl<'a> Attempt<'a> {
 
     pub fn failover(&'a self, delivery: &'a Delivery, consents: &'a BatchConsent) -> Failover<'a> {
         let consent = consents.get(delivery.id);
-        Failover { engine: self.engine, peers: &self.peers, delivery, subject: self.subject(delivery), consent }
+        Failover {
+            engine: self.engine,
+            peers: &self.peers,
+            delivery,
+            class: self.class,
+            subject: self.subject(delivery),
+            consent,
+        }
     }
 
     pub fn is_admitted(&self, delivery: &Delivery, consents: &BatchConsent) -> bool {
