@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::ProviderOverrides;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
@@ -14,7 +15,7 @@ use serde::Serialize;
 use crate::{Admin, Result};
 
 /// Maximum number of waiting deliveries counted for one backlog. `COUNT_TIMEOUT` limits the time spent.
-const MAX_COUNTED_DELIVERIES: u64 = 5_000;
+const MAX_COUNTED_DELIVERIES: usize = 5_000;
 const COUNT_TIMEOUT: Duration = Duration::from_millis(700);
 /// Maximum number of digest slots read, across all tenants.
 const MAX_SLOTS_READ: u16 = 128;
@@ -30,9 +31,34 @@ pub struct Backlog {
     delivery_count: u64,
     /// Whether more deliveries are waiting than were counted.
     is_sample: bool,
+    diversion: DiversionCounts,
     /// The provider's most recent response to any of the deliveries, with addresses masked.
     #[serde(rename = "words")]
     latest_response: Option<(UnixMs, String)>,
+}
+
+/// What diverting the provider would do with its waiting deliveries.
+#[derive(Default, Serialize)]
+struct DiversionCounts {
+    moving: u64,
+    /// They may have arrived, and move only if the operator accepts a duplicate.
+    unconfirmed: u64,
+    /// They may have arrived in an at-most-once class, or the provider has reported them as accepted.
+    staying: u64,
+}
+
+impl DiversionCounts {
+    fn add(&mut self, delivery: &Delivery, policy: &Policy) {
+        let class = policy.classes.get(&delivery.class);
+        let may_move = |after_unknown| class.is_some_and(|class| delivery.may_fail_over(class, after_unknown));
+        if may_move(policy.admission_rules(&delivery.class).failover_after_unknown) {
+            self.moving += 1;
+        } else if may_move(true) {
+            self.unconfirmed += 1;
+        } else {
+            self.staying += 1;
+        }
+    }
 }
 
 #[derive(Default, Serialize)]
@@ -85,15 +111,30 @@ impl Backlog {
 
 impl Admin {
     /// Counts the deliveries waiting for `provider` by class, stopping early if there are too many.
-    pub async fn backlog(&self, provider: &str) -> Result<Backlog> {
-        let (clock, mut backlog, mut cursor) = (&self.deps.clock, Backlog::default(), None);
+    pub async fn backlog(&self, provider: &str, policy: &Policy) -> Result<Backlog> {
+        let mut backlog = Backlog::default();
+        let count = |delivery: &Delivery| {
+            backlog.add(delivery, self.deps.clock.now());
+            backlog.diversion.add(delivery, policy);
+        };
+        let is_sample = self.visit_waiting(provider, count).await?;
+        Ok(Backlog { is_sample, ..backlog })
+    }
+
+    /// Passes the deliveries waiting for `provider` to `visit`. Returns whether it stopped early, because there are too
+    /// many.
+    async fn visit_waiting(&self, provider: &str, mut visit: impl FnMut(&Delivery)) -> Result<bool> {
+        let clock = &self.deps.clock;
+        let mut cursor = None;
+        let mut visited_count = 0;
         let deadline = clock.monotonic() + COUNT_TIMEOUT;
         loop {
             let page = self.deps.support.list_waiting_for_provider(provider, cursor.as_deref()).await?;
-            page.deliveries.iter().for_each(|delivery| backlog.add(delivery, clock.now()));
+            page.deliveries.iter().for_each(&mut visit);
+            visited_count += page.deliveries.len();
             cursor = page.next_cursor;
-            if cursor.is_none() || backlog.delivery_count >= MAX_COUNTED_DELIVERIES || clock.monotonic() >= deadline {
-                return Ok(Backlog { is_sample: cursor.is_some(), ..backlog });
+            if cursor.is_none() || visited_count >= MAX_COUNTED_DELIVERIES || clock.monotonic() >= deadline {
+                return Ok(cursor.is_some());
             }
         }
     }
@@ -102,8 +143,9 @@ impl Admin {
     pub async fn may_have_waiting_deliveries(&self, class: &str) -> Result<bool> {
         let lanes = self.deps.deliveries.queue_depths().await?.lanes.into_iter().filter(|depth| depth.waiting > 0);
         for provider in BTreeSet::from_iter(lanes.map(|depth| depth.lane.provider)) {
-            let backlog = self.backlog(&provider).await?;
-            if backlog.is_sample || backlog.classes.contains_key(class) {
+            let mut is_found = false;
+            let is_sample = self.visit_waiting(&provider, |delivery| is_found |= delivery.class == class).await?;
+            if is_sample || is_found {
                 return Ok(true);
             }
         }

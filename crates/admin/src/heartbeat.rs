@@ -14,6 +14,7 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
+use crate::latest_calls::LatestCalls;
 use crate::logs::{LogKind, LogLine};
 use crate::rollout::{ConfigFingerprint, NodeConfiguration, OLDER_NODE_GRACE_PERIOD, OlderNodes, SILENT_AFTER};
 use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
@@ -49,6 +50,8 @@ pub struct Heartbeat {
     interval_ms: i64,
     #[serde(rename = "lasting")]
     gauges: TallyGauges,
+    #[serde(default)]
+    latest_calls: LatestCalls,
     circuits: Vec<CircuitStatus>,
     flows: Vec<FlowState>,
 }
@@ -214,7 +217,10 @@ impl Admin {
             error: flow.first_problem().cloned(),
         });
         let interval_ms = state.heartbeat.as_ref().map_or(0, |previous| now.0 - previous.at.0).max(1_000);
+        let mut latest_calls = state.heartbeat.take().map(|previous| previous.latest_calls).unwrap_or_default();
+        latest_calls.record(&counters, now);
         let heartbeat = Heartbeat {
+            latest_calls,
             started_at,
             at: now,
             configuration: state.configuration.clone(),
@@ -313,6 +319,7 @@ impl Admin {
             counters: Counters::default(),
             interval_ms: 1_000,
             gauges: TallyGauges::default(),
+            latest_calls: LatestCalls::default(),
             circuits: Vec::new(),
             flows: Vec::new(),
         }

@@ -9,6 +9,7 @@ pub mod drill;
 pub mod heartbeat;
 pub mod history;
 pub mod invitations;
+mod latest_calls;
 pub mod login;
 pub mod logs;
 #[cfg(feature = "oidc")]

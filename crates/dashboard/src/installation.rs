@@ -63,6 +63,7 @@ async fn overview_snapshot(api: &SharedApi, admin: &Admin) -> Value {
         .keys()
         .map(|provider| (provider, crate::providers::fallback_providers(&policy, provider)))
         .collect();
+    overview["backups"] = json!(policy.backups);
     overview["pauses"] = pauses.collect();
     overview["window_s"] = json!(policy.classes.values().map(|class| class.dedup_window.as_secs()).min());
     overview

@@ -10,7 +10,8 @@ use belfry_api::request::path::Id;
 use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::{ProviderOverride, ProviderOverrides};
-use belfry_domain::plural;
+use belfry_core::store_format::StoreFormat;
+use belfry_domain::{UnixMs, plural};
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::object::request;
 use serde_json::json;
@@ -21,21 +22,31 @@ request! {
     struct OverrideRequest {
         what: Option<String> = text(16).required(),
         rate: Option<i64> = integer(),
+        /// For `divert`: an unused provider to divert to.
+        to: Option<String> = text(255),
+        /// For `divert`: whether to include the messages that may have arrived.
+        unconfirmed: Option<bool> = boolean(),
     }
 }
 
-#[derive(Clone, Copy)]
 enum ProviderAction {
     /// Makes a trial call now, although the provider's circuit is open.
     TrialCall,
     /// Limits the provider to this many calls per second. `None` restores the configured rate.
     LimitRate(Option<u32>),
-    /// Starts (`true`) or stops routing the provider's messages to its fallback providers.
-    Divert(bool),
+    /// Routes the provider's messages to its fallback providers. See [`ProviderOverride`].
+    Divert {
+        backup: Option<String>,
+        diverts_unconfirmed: bool,
+    },
+    StopDiverting,
 }
 
 impl ProviderAction {
-    fn parse(OverrideRequest { what, rate }: OverrideRequest, problems: &mut Problems) -> Option<Self> {
+    fn parse(
+        OverrideRequest { what, rate, to, unconfirmed }: OverrideRequest,
+        problems: &mut Problems,
+    ) -> Option<Self> {
         let rate = rate.and_then(|rate| u32::try_from(rate).ok());
         let action = match (what?.as_str(), rate) {
             ("try_one", _) => Ok(Self::TrialCall),
@@ -44,22 +55,40 @@ impl ProviderAction {
                 Err(("/rate", format!("must be from 1 to {} calls per second", ProviderOverride::MAX_RATE)))
             }
             ("full_rate", _) => Ok(Self::LimitRate(None)),
-            ("divert", _) => Ok(Self::Divert(true)),
-            ("take_back", _) => Ok(Self::Divert(false)),
+            ("divert", _) => Ok(Self::Divert { backup: to, diverts_unconfirmed: unconfirmed == Some(true) }),
+            ("take_back", _) => Ok(Self::StopDiverting),
             _ => Err(("/what", "must be one of try_one, drain, full_rate, divert, take_back".into())),
         };
         action.map_err(|(pointer, detail)| problems.add(pointer, detail)).ok()
     }
 
-    fn describe(self, provider: &str) -> String {
+    fn describe(&self, provider: &str) -> String {
         match self {
             Self::TrialCall => format!("A trial call to {provider} was requested."),
             Self::LimitRate(Some(rate)) => {
-                format!("{provider} is limited to {} per second.", plural(rate, "call", "calls"))
+                format!("{provider} is limited to {} per second.", plural(*rate, "call", "calls"))
             }
             Self::LimitRate(None) => format!("{provider} is back at its full rate."),
-            Self::Divert(true) => format!("Messages are diverted away from {provider}."),
-            Self::Divert(false) => format!("Messages are routed to {provider} again."),
+            Self::Divert { diverts_unconfirmed: false, .. } => format!("Messages are diverted away from {provider}."),
+            Self::Divert { .. } => {
+                format!("Messages are diverted away from {provider}, including those that may have arrived.")
+            }
+            Self::StopDiverting => format!("Messages are routed to {provider} again."),
+        }
+    }
+
+    fn apply(&self, entry: &mut ProviderOverride, now: UnixMs) {
+        match self {
+            Self::TrialCall => entry.trial_requested_at = Some(now),
+            Self::LimitRate(rate) => entry.rate = *rate,
+            Self::Divert { backup, diverts_unconfirmed } => {
+                entry.diverted = true;
+                entry.backup = backup.clone().or(entry.backup.take());
+                entry.diverts_unconfirmed = *diverts_unconfirmed;
+            }
+            Self::StopDiverting => {
+                *entry = ProviderOverride { diverted: false, backup: None, diverts_unconfirmed: false, ..*entry };
+            }
         }
     }
 }
@@ -80,7 +109,7 @@ pub(crate) async fn read_backlog(
     admin: AdminExtension,
     Id(provider): Id<String>,
 ) -> JsonResult {
-    Ok(Json(json!(api.call_store("backlog", admin.backlog(&provider)).await?)))
+    Ok(Json(json!(api.call_store("backlog", admin.backlog(&provider, &(api.deps.policy)())).await?)))
 }
 
 pub(crate) async fn list_open_digests(
@@ -103,19 +132,28 @@ pub(crate) async fn apply_override(
     if !policy.providers.contains_key(&provider) {
         return Err(Problem::not_found());
     }
+    if let ProviderAction::Divert { backup, diverts_unconfirmed } = &action {
+        if let Some(backup) = backup {
+            if !policy.backups.get(&provider).is_some_and(|backups| backups.contains(backup)) {
+                let detail = "must be a provider of the same channel and sender that no route uses";
+                return Err(Problem::invalid(vec![FieldProblem::new("/to", detail)]));
+            }
+            api.require_format(StoreFormat::V0_7, "to").await?;
+        }
+        if *diverts_unconfirmed {
+            api.require_format(StoreFormat::V0_7, "unconfirmed").await?;
+        }
+    }
     // Check against the stored overrides, because this node's policy may be a few seconds out of date.
     let try_apply_action = |overrides: &mut ProviderOverrides| {
-        if matches!(action, ProviderAction::Divert(true))
-            && fallback_providers(&overrides.apply_to((*policy).clone()), &provider).is_empty()
+        let mut changed = overrides.clone();
+        action.apply(changed.0.entry(provider.clone()).or_default(), now);
+        if matches!(action, ProviderAction::Divert { .. })
+            && fallback_providers(&changed.apply_to((*policy).clone()), &provider).is_empty()
         {
             return false;
         }
-        let entry = overrides.0.entry(provider.clone()).or_default();
-        match action {
-            ProviderAction::TrialCall => entry.trial_requested_at = Some(now),
-            ProviderAction::LimitRate(rate) => entry.rate = rate,
-            ProviderAction::Divert(diverted) => entry.diverted = diverted,
-        }
+        *overrides = changed;
         true
     };
     if !api.call_store("order", admin.update_overrides(try_apply_action)).await? {

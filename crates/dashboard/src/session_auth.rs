@@ -65,6 +65,7 @@ const AUDITED_FIELDS: &[&str] = &[
     "from",
     "brands",
     "workflows",
+    "unconfirmed",
 ];
 /// Fields that hold only settings, and are written to the audit log whole.
 const SETTINGS_FIELDS: &[&str] =
