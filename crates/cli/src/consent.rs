@@ -10,9 +10,6 @@ use serde_json::json;
 use crate::exit::{CommandError, Exit};
 use crate::terminal::{Format, print, print_json};
 
-/// Ends a warning about a value that nobody has decided.
-pub const ANSWER_HINT: &str = "say what it means with --consent";
-
 pub fn to_views(values: Vec<ConsentValue>) -> Vec<ConsentValueView> {
     values.into_iter().map(ConsentValueView::from).collect()
 }

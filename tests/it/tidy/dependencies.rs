@@ -27,6 +27,7 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
     ("admin", &["core", "domain", "templates"]),
     ("accept", &["core", "directory", "domain", "request", "sandbox", "templates"]),
     ("directory", &["core", "domain", "request", "templates"]),
+    ("imports", &["core", "domain", "request", "tables"]),
     ("request", &["core", "domain", "templates"]),
     ("service", &["accept", "core", "directory", "domain", "inbox", "request", "sandbox", "tables", "templates"]),
     ("email", &["aws", "core", "domain", "provider-kit"]),
@@ -54,7 +55,19 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
     ("dashboard", &["accept", "admin", "api", "core", "domain", "maintenance", "request", "service", "templates"]),
     (
         "cli",
-        &["api", "client", "core", "directory", "domain", "promotions", "request", "tables", "templates", "workflows"],
+        &[
+            "api",
+            "client",
+            "core",
+            "directory",
+            "domain",
+            "imports",
+            "promotions",
+            "request",
+            "tables",
+            "templates",
+            "workflows",
+        ],
     ),
     ("drill", &["accept", "core", "domain", "engine", "request", "service"]),
     (

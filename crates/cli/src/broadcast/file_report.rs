@@ -45,7 +45,7 @@ pub fn format_warning(warning: &WarningView) -> String {
     format!(
         "warning: line {}{more_rows_suffix}: {column_prefix}{}\n",
         warning.line,
-        row_questions::with_flag(&warning.detail).replace(ConsentColumn::ANSWER_HINT, consent::ANSWER_HINT)
+        row_questions::with_flag(&warning.detail).replace(ConsentColumn::ANSWER_HINT, belfry_imports::ANSWER_HINT)
     )
 }
 

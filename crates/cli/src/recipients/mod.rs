@@ -1,11 +1,9 @@
 //! The `recipients` command: lists, shows, blocks and imports stored recipients.
 
 pub(crate) mod block;
-mod conventions;
 mod destinations;
-mod import;
-mod onesignal;
 
+use belfry_imports::profiles::Profiles;
 use clap::Subcommand;
 
 use super::CommandContext;
@@ -86,9 +84,8 @@ pub async fn run(context: &CommandContext, command: &RecipientsCommand) -> anyho
         RecipientsCommand::Blocked(target) => target.show(context, &connect(&target.server)?).await,
         RecipientsCommand::Destinations(command) => destinations::run(context, &config, command).await,
         RecipientsCommand::Import { file, attribute, app, server } => {
-            let target =
-                import::Profiles { options: file.table.to_options()?, attributes: attribute, app: app.as_deref() };
-            super::import::run(context, &connect(server)?, file, &target).await
+            let target = Profiles { options: file.table.to_options()?, attributes: attribute, app: app.as_deref() };
+            super::import::run(context, &connect(server)?, file, &target, "/v1/recipients").await
         }
     }
 }

@@ -6,6 +6,7 @@ use belfry_directory::suppressions::MAX_NOTE_CHARS;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::AddressKind;
 use belfry_domain::suppression::SuppressionKind;
+use belfry_imports::opt_outs::MARKETING;
 use belfry_request::address;
 use belfry_tables::values::time::{self, CellTime};
 use belfry_tables::values::{email, first_of_several_addresses, phone, words};
@@ -16,7 +17,6 @@ use serde_json::{Value, json};
 
 use super::kinds::{self, EventColumn};
 use super::screening::{RowScreener, STATUS_LABEL, Verdict};
-use crate::import::opt_outs::MARKETING;
 
 pub static SCHEMA: Schema = Schema {
     fields: &[

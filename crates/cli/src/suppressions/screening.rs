@@ -4,12 +4,12 @@
 use belfry_core::text::column_name;
 use belfry_domain::ChannelKind;
 use belfry_domain::suppression::SuppressionKind;
+use belfry_imports::ANSWER_HINT;
 use belfry_tables::values::time;
 use belfry_tables::{ColumnFacts, Consent, ConsentColumn, ConsentSurvey, Effect, Header, Options, Row};
 
 use super::kinds;
 use super::rows::SuppressionRequest;
-use crate::consent::ANSWER_HINT;
 
 /// The label under which the import report lists a column that is used to filter rows.
 pub const STATUS_LABEL: &str = "status";

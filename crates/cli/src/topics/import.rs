@@ -1,12 +1,13 @@
 //! `topics import`: subscribes the recipients in a file.
 
+use belfry_imports::Target;
+use belfry_imports::ids::{JSON_ENVELOPES, RECIPIENT};
 use belfry_tables::{Header, Row, Schema};
 use clap::Args;
 use serde_json::Value;
 
 use super::TopicArgs;
-use crate::import::ids::{JSON_ENVELOPES, RECIPIENT};
-use crate::import::{FileArgs, Target};
+use crate::import::FileArgs;
 
 #[derive(Args)]
 pub struct ImportArgs {
@@ -30,10 +31,6 @@ impl Target for TopicArgs {
     const COUNTS: &'static [&'static str] = &["added"];
     const REMAINDER: &'static str = "already_subscribed";
     const STORES_OPT_OUTS: bool = false;
-
-    fn path(&self) -> String {
-        self.subscribers_path()
-    }
 
     fn item(&self, id: &str, _: &Header, _: &Row, (): &(), _: impl FnMut(String)) -> Value {
         id.into()

@@ -166,7 +166,14 @@ pub async fn run(context: &CommandContext, command: &TopicsCommand) -> anyhow::R
             change_subscribers(context, &connect(&args.target.server)?, args, ("remove", "removed")).await
         }
         TopicsCommand::Import(args) => {
-            super::import::run(context, &connect(&args.target.server)?, &args.file, &args.target).await
+            super::import::run(
+                context,
+                &connect(&args.target.server)?,
+                &args.file,
+                &args.target,
+                &args.target.subscribers_path(),
+            )
+            .await
         }
         TopicsCommand::Mute(args) => set_muted(context, &connect(&args.target.server)?, args, true).await,
         TopicsCommand::Unmute(args) => set_muted(context, &connect(&args.target.server)?, args, false).await,

@@ -1,5 +1,8 @@
 //! Turns each row of a file into a merge patch of a profile. An empty cell leaves the stored value.
 
+mod conventions;
+mod onesignal;
+
 use belfry_core::text::column_name::comparison_key;
 use belfry_domain::ChannelKind;
 use belfry_request::address;
@@ -14,11 +17,11 @@ use belfry_tables::{
 };
 use serde_json::{Value, json};
 
-use super::conventions::Conventions;
-use super::onesignal::{Columns, Status, Subscription};
-use crate::import::Target;
-use crate::import::ids::{JSON_ENVELOPES, RECIPIENT};
-use crate::import::opt_outs::OptOut;
+use self::conventions::Conventions;
+use self::onesignal::{Columns, Status, Subscription};
+use crate::Target;
+use crate::ids::{JSON_ENVELOPES, RECIPIENT};
+use crate::opt_outs::OptOut;
 
 const NO_APP_WARNING: &str = "without --app, these devices get no push that names an app; repeat the import to add it";
 
@@ -201,10 +204,6 @@ impl Target for Profiles<'_> {
 
     fn json_paths(&self) -> Vec<String> {
         self.attributes.iter().cloned().chain(["attributes".to_owned()]).collect()
-    }
-
-    fn path(&self) -> String {
-        "/v1/recipients".into()
     }
 
     fn has_rows_per_person(&self, header: &Header) -> bool {

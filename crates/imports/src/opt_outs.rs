@@ -1,15 +1,13 @@
 //! Stores what a file's consent columns say about an imported recipient.
 
-use belfry_client::Request;
 use belfry_domain::ChannelKind;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_request::address;
 use belfry_tables::{ConsentColumn, Row};
-use reqwest::{Method, StatusCode};
+use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::client::{Client, path_segment};
-use crate::exit::CommandError;
+use crate::api::{Call, CallFailure, ImportApi};
 
 /// The class that an opt-out in a column such as `Accepts Marketing` is limited to.
 pub const MARKETING: &str = "marketing";
@@ -27,7 +25,7 @@ pub struct OptOut {
     inactive_tokens: Vec<String>,
 }
 
-pub enum OptOutResult {
+pub(crate) enum OptOutResult {
     Stored,
     /// The person gets pushes on another device, which a preference would silence too.
     HasOtherDevice,
@@ -80,13 +78,16 @@ impl OptOut {
             .collect()
     }
 
-    async fn has_other_device(&self, client: &Client) -> Result<bool, CommandError> {
-        let path = format!("/v1/recipients/{}", path_segment(&self.recipient));
-        let response = client.call(&Request::from_path(Method::GET, &path)).await?;
-        if response.status == StatusCode::NOT_FOUND || is_about_row(response.status) {
-            return Ok(false);
-        }
-        Ok(response.error_for_status()?.body["devices"].as_array().into_iter().flatten().any(|device| {
+    async fn has_other_device<A: ImportApi>(&self, api: &A) -> Result<bool, A::Error> {
+        let recipient = match api.call(Call::ReadRecipient(&self.recipient)).await {
+            Err(CallFailure { status: Some(status), .. })
+                if status == StatusCode::NOT_FOUND || is_about_row(status) =>
+            {
+                return Ok(false);
+            }
+            result => result.map_err(|failure| failure.error)?,
+        };
+        Ok(recipient["devices"].as_array().into_iter().flatten().any(|device| {
             let token = device["token"].as_str().unwrap_or_default();
             device["kind"] == self.channel.name()
                 && device["standing"] == "live"
@@ -96,32 +97,36 @@ impl OptOut {
         }))
     }
 
-    pub async fn store(&self, client: &Client) -> Result<OptOutResult, CommandError> {
-        if self.channel.is_push() && self.has_other_device(client).await? {
+    pub(crate) async fn store<A: ImportApi>(&self, api: &A) -> Result<OptOutResult, A::Error> {
+        if self.channel.is_push() && self.has_other_device(api).await? {
             return Ok(OptOutResult::HasOtherDevice);
         }
-        let mut response = client.call(&self.to_request(self.is_marketing_only)).await?;
-        if self.is_marketing_only && response.status == StatusCode::UNPROCESSABLE_ENTITY {
+        let mut result = api.call(self.to_call(self.is_marketing_only)).await;
+        if self.is_marketing_only
+            && result.as_ref().is_err_and(|failure| failure.status == Some(StatusCode::UNPROCESSABLE_ENTITY))
+        {
             // The server has no such class.
-            response = client.call(&self.to_request(false)).await?;
+            result = api.call(self.to_call(false)).await;
         }
-        let status = response.status;
-        match response.error_for_status() {
-            Err(error) if is_about_row(status) => Ok(OptOutResult::Refused(error.message)),
-            result => result.map(|_| OptOutResult::Stored),
+        match result {
+            Ok(_) => Ok(OptOutResult::Stored),
+            Err(failure) if failure.status.is_some_and(is_about_row) => {
+                Ok(OptOutResult::Refused(failure.error.to_string()))
+            }
+            Err(failure) => Err(failure.error),
         }
     }
 
-    fn to_request(&self, is_marketing_only: bool) -> Request {
+    fn to_call(&self, is_marketing_only: bool) -> Call<'_> {
         let channel = self.channel.name();
         if let Some(address) = &self.address {
             let category = is_marketing_only.then_some(MARKETING);
             let body = json!({"channel": channel, "address": address, "kind": self.kind.name(),
                 "category": category, "keep_longer": true});
-            return Request::from_path(Method::POST, "/v1/suppressions").json(&body);
+            return Call::Suppress(body);
         }
         let off = json!({channel: false});
-        let body = if is_marketing_only { json!({"categories": {MARKETING: off}}) } else { json!({"every": off}) };
-        Request::from_path(Method::PATCH, &format!("/v1/preferences/{}", path_segment(&self.recipient))).json(&body)
+        let changes = if is_marketing_only { json!({"categories": {MARKETING: off}}) } else { json!({"every": off}) };
+        Call::UpdatePreferences { recipient: &self.recipient, changes }
     }
 }

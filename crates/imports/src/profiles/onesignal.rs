@@ -13,7 +13,7 @@ use belfry_tables::{Header, Row};
 use jiff::Timestamp;
 use jiff::tz::Offset;
 
-use crate::import::ids::RECIPIENT;
+use crate::ids::RECIPIENT;
 
 /// The `notification_types` of a subscription that was turned off in the app (-2), on the dashboard (-22) or through
 /// the API. Other values below 1 stand for a missing permission, an uninstalled app or an error.
