@@ -27,6 +27,7 @@ pub mod sso;
 pub mod sso_claims;
 pub mod sso_text;
 pub mod step_messages;
+pub mod support_access;
 pub mod users;
 
 use belfry_core::store_format::FormatGate;

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::invitations::Invitation;
 use crate::login::{HashQueue, PasswordProof};
 use crate::sso::Identity;
+use crate::support_access::SupportAccess;
 use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
 
 pub const SESSION_TTL: Duration = Duration::from_secs(12 * 3_600);
@@ -56,7 +57,11 @@ pub enum DashboardPermission {
     Broadcast,
     /// View the content of the tests that one has sent to oneself.
     OpenOwnTests,
-    /// Perform actions that affect many recipients, and view messages (which is audited).
+    /// View one message or one recipient's addresses, with a reason. Never a login code.
+    Reveal,
+    /// Add and correct profiles.
+    EditProfiles,
+    /// Perform actions that affect many recipients, and see addresses and subjects in lists (which is audited).
     Operate,
     Administer,
 }
@@ -64,14 +69,16 @@ pub enum DashboardPermission {
 impl Role {
     #[must_use]
     pub const fn permissions(self) -> &'static [DashboardPermission] {
-        use DashboardPermission::{Administer, Broadcast, Edit, OpenOwnTests, Operate, Support, View};
+        use DashboardPermission::{
+            Administer, Broadcast, Edit, EditProfiles, OpenOwnTests, Operate, Reveal, Support, View,
+        };
         match self {
             Self::Viewer => &[View],
             Self::Support => &[View, Support],
             Self::Editor => &[View, Edit],
             Self::Manager => &[View, Edit, Broadcast, OpenOwnTests],
-            Self::Operator => &[View, Support, Broadcast, Operate],
-            Self::Admin => &[View, Support, Edit, Broadcast, OpenOwnTests, Operate, Administer],
+            Self::Operator => &[View, Support, Broadcast, Reveal, EditProfiles, Operate],
+            Self::Admin => &[View, Support, Edit, Broadcast, OpenOwnTests, Reveal, EditProfiles, Operate, Administer],
         }
     }
 }
@@ -105,7 +112,18 @@ impl Document for Users {
 #[derive(Default)]
 pub(super) struct UserCache {
     users: Arc<Users>,
+    support_access: SupportAccess,
     expires_at: MonotonicTime,
+}
+
+impl UserCache {
+    fn find_session(&self, token: &str, now: UnixMs) -> Option<Session> {
+        let mut session = self.users.find_session(token, now)?;
+        if session.role == Role::Support {
+            session.permissions.extend(self.support_access.permissions());
+        }
+        Some(session)
+    }
 }
 
 #[derive(Clone, Serialize)]
@@ -113,7 +131,7 @@ pub struct Session {
     pub name: String,
     pub role: Role,
     #[serde(rename = "rights")]
-    pub permissions: &'static [DashboardPermission],
+    pub permissions: Vec<DashboardPermission>,
     /// The CSRF token, which a page from another origin cannot know.
     #[serde(rename = "csrf")]
     pub csrf_token: String,
@@ -204,7 +222,7 @@ impl Users {
             user.sessions.iter().any(|(session_hash, expires_at)| *session_hash == hash && now < *expires_at)
         })?;
         let (role, csrf_token, has_password) = (user.role, hash_token("csrf", token), user.subject.is_none());
-        Some(Session { name: name.clone(), role, permissions: role.permissions(), csrf_token, has_password })
+        Some(Session { name: name.clone(), role, permissions: role.permissions().to_vec(), csrf_token, has_password })
     }
 
     /// Applies the change, whose `password` must already be hashed.
@@ -235,13 +253,12 @@ impl Users {
 
 impl Admin {
     pub(super) async fn read_users(&self) -> Result<Arc<Users>> {
-        let users = Arc::new(
-            with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.deps.vault.get(document_key("users", "")))
-                .await?
-                .unwrap_or_default(),
-        );
-        *lock(&self.user_cache) =
-            UserCache { users: Arc::clone(&users), expires_at: self.deps.clock.monotonic() + USER_CACHE_TTL };
+        let vault = &self.deps.vault;
+        let reads = futures::future::try_join(vault.get(document_key("users", "")), SupportAccess::load(vault));
+        let (users, support_access) = with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, reads).await?;
+        let users: Arc<Users> = Arc::new(users.unwrap_or_default());
+        let expires_at = self.deps.clock.monotonic() + USER_CACHE_TTL;
+        *lock(&self.user_cache) = UserCache { users: Arc::clone(&users), support_access, expires_at };
         Ok(users)
     }
 
@@ -298,14 +315,14 @@ impl Admin {
         let now = self.deps.clock.now();
         let (cached_session, cache_expires_at) = {
             let cache = lock(&self.user_cache);
-            (cache.users.find_session(token, now), cache.expires_at)
+            (cache.find_session(token, now), cache.expires_at)
         };
         if cached_session.is_some() && self.deps.clock.monotonic() < cache_expires_at {
             return Ok(cached_session);
         }
         self.read_users()
             .await
-            .map(|users| users.find_session(token, now))
+            .map(|_| lock(&self.user_cache).find_session(token, now))
             .or_else(|error| cached_session.map(Some).ok_or(error))
     }
 

@@ -26,6 +26,7 @@ mod rules;
 mod session_auth;
 mod sso;
 mod stop_email;
+mod support_access;
 mod users;
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Lets a user who may not view messages open the tests that they sent to themselves.
+//! Decides who may open a message. A user who may not view messages can still open the tests sent to themselves.
 
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::problem::{Code, Problem};
@@ -33,8 +33,16 @@ pub(crate) fn authorize_content(
     caller: &Caller,
     record: &NotificationRecord,
 ) -> Result<(), Problem> {
-    if session.permissions.contains(&DashboardPermission::Operate) || is_own_test(api, session, caller, record) {
+    let has_permission = |permission| session.permissions.contains(&permission);
+    if has_permission(DashboardPermission::Operate) || is_own_test(api, session, caller, record) {
         return Ok(());
     }
-    Err(Problem::new(Code::Forbidden, "Your role can open only the tests that you sent to yourself."))
+    if !has_permission(DashboardPermission::Reveal) {
+        return Err(Problem::new(Code::Forbidden, "Your role can open only the tests that you sent to yourself."));
+    }
+    if matches!(record.notification.class.as_str(), "code" | "security") {
+        let detail = "Your role cannot open codes and security messages, because they can give access to an account.";
+        return Err(Problem::new(Code::Forbidden, detail));
+    }
+    Ok(())
 }

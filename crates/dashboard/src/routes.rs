@@ -3,12 +3,14 @@
 use std::sync::LazyLock;
 
 use axum::Json;
-use belfry_admin::users::DashboardPermission::{Administer, Broadcast, Edit, OpenOwnTests, Operate, Support, View};
+use belfry_admin::users::DashboardPermission::{
+    Administer, Broadcast, Edit, OpenOwnTests, Operate, Reveal, Support, View,
+};
 use belfry_api::routes::Route;
 
 use crate::{
     activity, assets, audiences, block, drill, due, first_steps, installation, messages, names, otp, outbox, overview,
-    pauses, preferences, providers, recipients, reconcile, rules, sso, stop_email, users,
+    pauses, preferences, providers, recipients, reconcile, rules, sso, stop_email, support_access, users,
 };
 
 pub static ROUTES: LazyLock<Vec<Route>> =
@@ -34,13 +36,15 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/drill", drill::start).allow_audited(Operate),
         Route::get("/admin/api/due/{id}", due::list_due).allow(View),
         Route::get("/admin/api/outbox", outbox::list).allow(View),
-        Route::post("/admin/api/outbox/{id}", outbox::open).allow_audited(Operate).allow_audited(OpenOwnTests),
+        Route::post("/admin/api/outbox/{id}", outbox::open).allow_audited(Reveal).allow_audited(OpenOwnTests),
         Route::get("/admin/api/session", users::session).allow(View),
         Route::delete("/admin/api/session", users::log_out).allow(View),
         Route::post("/admin/api/password", users::change_password).allow_audited(View),
         Route::get("/admin/api/users", users::list).allow(Administer),
         Route::post("/admin/api/users", users::change_user).allow_audited(Administer),
         Route::post("/admin/api/invitations", users::invite).allow_audited(Administer),
+        Route::get("/admin/api/support-access", support_access::read).allow(Administer),
+        Route::post("/admin/api/support-access", support_access::update).allow_audited(Administer),
         Route::get("/admin/api/audit", installation::audit).allow(Administer),
         Route::get("/admin/api/live", installation::stream_overview).allow(View),
         Route::get("/admin/api/history/{id}", installation::history).allow(View),
@@ -80,9 +84,9 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/recipient/unblock", block::unblock).allow_audited(Support),
         Route::post("/admin/api/stop-email/preview", stop_email::preview).allow(Support),
         Route::post("/admin/api/stop-email", stop_email::stop).allow_audited(Support),
-        Route::post("/admin/api/addresses", recipients::reveal_addresses).allow_audited(Operate),
+        Route::post("/admin/api/addresses", recipients::reveal_addresses).allow_audited(Reveal),
         Route::post("/admin/api/messages/{id}", messages::reveal_message)
-            .allow_audited(Operate)
+            .allow_audited(Reveal)
             .allow_audited(OpenOwnTests),
         Route::get("/admin/api/templates", messages::list_templates).allow(View),
         Route::get("/admin/api/templates/{id}", messages::render_samples).allow(View),

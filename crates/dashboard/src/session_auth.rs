@@ -66,6 +66,9 @@ const AUDITED_FIELDS: &[&str] = &[
     "brands",
     "workflows",
     "unconfirmed",
+    "reveal",
+    "edit_profiles",
+    "starts_at",
 ];
 /// Fields that hold only settings, and are written to the audit log whole.
 const SETTINGS_FIELDS: &[&str] =
