@@ -49,7 +49,7 @@ pub(super) struct AuditedViews(BTreeMap<(String, String), MonotonicTime>);
 pub struct ContentSummary {
     /// The email address or phone number. Device tokens and webhook URLs are secrets and are never shown.
     to: Option<String>,
-    name: Option<String>,
+    pub name: Option<String>,
     subject: Option<String>,
     hidden: Option<HiddenReason>,
 }
@@ -103,6 +103,27 @@ impl Admin {
             }
         }
         Ok(summaries)
+    }
+
+    /// Returns the names in the profiles of these notifications' recipients.
+    pub async fn recipient_names(
+        &self,
+        owner: &Owner,
+        ids: Vec<NotificationId>,
+    ) -> Result<BTreeMap<NotificationId, String>> {
+        if ids.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let query = SearchQuery { ids: Some(ids), ..SearchQuery::for_owner(owner.clone()) };
+        let records = self.deps.deliveries.search(query).await?.records.into_iter();
+        let (ids, recipients): (Vec<_>, Vec<_>) =
+            records.filter_map(|record| Some((record.notification.id, record.notification.recipient?))).unzip();
+        let stored = self.deps.recipients.get_recipients(owner, &recipients).await?;
+        let names = recipients
+            .iter()
+            .zip(stored)
+            .map(|(recipient, stored)| self.deps.vault.readable_identity(owner, recipient, &stored?.profile).name);
+        Ok(ids.into_iter().zip(names).filter_map(|(id, name)| Some((id, name?))).collect())
     }
 
     async fn summarize(&self, record: &NotificationRecord) -> Result<ContentSummary> {

@@ -17,6 +17,7 @@ const MAX_SCANNED_PAGES: usize = 16;
 const SCAN_BUDGET: Duration = Duration::from_millis(300);
 /// Number of an address's latest notifications whose recipients are returned.
 const NOTIFICATIONS_PER_ADDRESS: u16 = 20;
+const MAX_COUNTRY_CODE_DIGITS: usize = 3;
 
 /// A user's search text, with the hashes under which notifications to that recipient or address are indexed.
 pub struct RecipientSearch {
@@ -45,12 +46,21 @@ fn has_address(profile: &Profile, text: &str) -> bool {
     addresses(profile).any(|address| address.to_lowercase() == text)
 }
 
+/// Whether `text` is the profile's whole phone number without its country code, as people write it at home.
+fn has_national_number(profile: &Profile, text: &str) -> bool {
+    let digits = text.replace([' ', '-', '(', ')', '.'], "");
+    let digits = digits.strip_prefix('0').unwrap_or(&digits);
+    let country_code = profile.phone.as_ref().and_then(|phone| phone.0.strip_prefix('+')?.strip_suffix(digits));
+    country_code.is_some_and(|code| code.len() <= MAX_COUNTRY_CODE_DIGITS)
+}
+
 impl RecipientSearch {
     /// Whether a recipient matches the search. `text` is the search text in lower case.
     fn matches(&self, text: &str, id: &str, profile: &Profile) -> bool {
         let mailbox = profile.email.as_ref();
         let contains_text = |value: &String| value.to_lowercase().contains(text);
         id.to_lowercase().contains(text)
+            || has_national_number(profile, text)
             || if self.matches_partial_addresses {
                 addresses(profile).chain(mailbox.and_then(|mailbox| mailbox.name.as_ref())).any(contains_text)
             } else {

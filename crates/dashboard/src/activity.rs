@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use axum::Json;
 use axum::extract::{Extension, Request, State};
 use axum::http::Uri;
-use belfry_admin::content::MAX_SUMMARIES;
+use belfry_admin::content::{ContentSummary, MAX_SUMMARIES};
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::notifications::lists::{LIST_PARAMETERS, NotificationSearch, Search, load_page};
@@ -135,7 +135,8 @@ pub(crate) async fn list(
     Ok(Json(ActivityPage { page, head, unchanged: is_unchanged, refreshed, names }))
 }
 
-/// Returns the recipients and subjects of the given notifications, and audits the access.
+/// Returns the recipients' names of the given notifications. An operator also gets their addresses and subjects, which
+/// is audited.
 pub(crate) async fn reveal_content(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -145,8 +146,16 @@ pub(crate) async fn reveal_content(
 ) -> JsonResult {
     let ids = api.parse_fields(request, |Reveal { ids }, _| Some(ids)).await?;
     let owner = auth.caller.owner();
-    api.call_store("audit", admin.audit_view(&session.name, &owner, "recipients and subjects")).await?;
-    let summaries = api.call_store("read", admin.summarize_content(owner, ids)).await?;
+    let mut names = api.call_store("recipient", admin.recipient_names(&owner, ids.clone())).await?;
+    let mut summaries = if session.permissions.contains(&DashboardPermission::Operate) {
+        api.call_store("audit", admin.audit_view(&session.name, &owner, "recipients and subjects")).await?;
+        api.call_store("read", admin.summarize_content(owner, ids)).await?
+    } else {
+        ids.into_iter().map(|id| (id, ContentSummary::default())).collect()
+    };
+    for (id, summary) in &mut summaries {
+        summary.name = names.remove(id).or(summary.name.take());
+    }
     Ok(Json(json!({"data": summaries})))
 }
 

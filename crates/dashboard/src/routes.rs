@@ -63,7 +63,7 @@ fn session_routes() -> Vec<Route> {
         Route::get("/admin/api/first-steps", first_steps::read).allow(View),
         Route::get("/admin/api/outcomes/{id}", overview::read_outcomes).allow(View),
         Route::post("/admin/api/activity", activity::list).allow(View),
-        Route::post("/admin/api/activity/content", activity::reveal_content).allow(Operate),
+        Route::post("/admin/api/activity/content", activity::reveal_content).allow(Support),
         Route::get("/admin/api/notifications/{id}/same-content", activity::list_same_content).allow(View),
         Route::post("/admin/api/broadcasts/{id}/sample", messages::render_broadcast_sample).allow_audited(Broadcast),
         Route::get("/admin/api/broadcasts/{id}/people", audiences::list_sample_people).allow(Broadcast),
