@@ -19,6 +19,7 @@ mod own_tests;
 mod pauses;
 mod preferences;
 mod providers;
+mod recipient_links;
 mod recipients;
 mod reconcile;
 mod routes;

@@ -31,7 +31,7 @@ use belfry_request::schema::Kind;
 use belfry_request::{address, phone, rules};
 use serde_json::{Value, json};
 
-use crate::{AdminExtension, JsonResult};
+use crate::{AdminExtension, JsonResult, recipient_links};
 
 /// Number of a recipient's latest notifications whose addresses are checked for suppressions.
 const MAX_NOTIFICATIONS_TO_CHECK: u16 = 20;
@@ -71,16 +71,20 @@ fn address_terms(text: &str) -> Vec<String> {
     }
 }
 
-/// Whether `id` is an email address or phone number that is neither stored as a recipient's id, nor used as one in a
-/// notification. Nothing would read its preferences.
-async fn is_unknown_address(api: &Api, owner: &Owner, id: &str) -> Result<bool, Problem> {
-    let is_address = address::parse_email(id).is_ok() || address::parse_phone(id).is_ok();
-    if !is_address || api.call_store("recipient", api.directory.recipients.get_recipient(owner, id)).await?.is_some() {
-        return Ok(false);
+/// Whether `id` is stored as a recipient's id, or used as one in a notification.
+pub(crate) async fn is_known(api: &Api, owner: &Owner, id: &str) -> Result<bool, Problem> {
+    if api.call_store("recipient", api.directory.recipients.get_recipient(owner, id)).await?.is_some() {
+        return Ok(true);
     }
     let recipient = Some(named_recipient(api, owner, id.to_owned()));
     let query = SearchQuery { recipient, limit: 1, ..SearchQuery::for_owner(owner.clone()) };
-    Ok(api.call_store("search", api.deps.deliveries.search(query)).await?.records.is_empty())
+    Ok(!api.call_store("search", api.deps.deliveries.search(query)).await?.records.is_empty())
+}
+
+/// Whether `id` is an email address or phone number that is no recipient's id. Nothing would read its preferences.
+async fn is_unknown_address(api: &Api, owner: &Owner, id: &str) -> Result<bool, Problem> {
+    let is_address = address::parse_email(id).is_ok() || address::parse_phone(id).is_ok();
+    Ok(is_address && !is_known(api, owner, id).await?)
 }
 
 pub(crate) async fn reject_unknown_address(api: &Api, owner: &Owner, id: &str) -> Result<(), Problem> {
@@ -129,6 +133,7 @@ fn to_row(api: &Api, owner: &Owner, id: &str, profile: Option<Profile>, reveals_
     let mailbox_name = email.as_ref().and_then(|mailbox| mailbox.name.clone()).filter(|_| reveals_addresses);
     json!({
         "id": id,
+        "link": recipient_links::seal(api, owner, id),
         "stored": is_stored,
         "name": identity.name.or(mailbox_name),
         "avatar_url": identity.avatar_url,
@@ -157,6 +162,7 @@ pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>,
     let preferences_apply = !is_unknown_address(&api, &owner, &id).await?;
     let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
     Ok(Json(json!({
+        "link": recipient_links::seal(&api, &owner, &id),
         "stored": stored,
         "block": belfry_api::recipients::block::describe(&api, &person).await?,
         "destinations": Vec::from_iter(destinations.into_iter().map(DestinationView::masked)),

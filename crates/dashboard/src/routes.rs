@@ -10,7 +10,8 @@ use belfry_api::routes::Route;
 
 use crate::{
     activity, assets, audiences, block, drill, due, first_steps, installation, messages, names, otp, outbox, overview,
-    pauses, preferences, providers, recipients, reconcile, rules, sso, stop_email, support_access, users,
+    pauses, preferences, providers, recipient_links, recipients, reconcile, rules, sso, stop_email, support_access,
+    users,
 };
 
 pub static ROUTES: LazyLock<Vec<Route>> =
@@ -77,6 +78,7 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/codes/send", otp::resend_on_channel).allow_audited(Support),
         Route::post("/admin/api/recipients", recipients::list).allow(Support),
         Route::post("/admin/api/recipient", recipients::read).allow(Support),
+        Route::get("/admin/api/recipient-links/{id}", recipient_links::open).allow(Support),
         Route::post("/admin/api/recipient/runs", recipients::list_runs).allow(Support),
         Route::post("/admin/api/recipient/preferences", preferences::update).allow_audited(Support),
         Route::post("/admin/api/recipient/resubscribe", preferences::resubscribe).allow_audited(Support),

@@ -193,7 +193,7 @@ impl Vault {
     }
 
     /// Returns an encrypted token for a third party to hold. It can only be opened under the same `key`. Tokens are
-    /// not re-encrypted, so nothing may depend on one for more than an hour.
+    /// not re-encrypted, so nothing that must last more than an hour may depend on one.
     pub fn seal_token(&self, key: Key, value: &impl Serialize) -> String {
         URL_SAFE_NO_PAD.encode(self.seal(key, value))
     }
