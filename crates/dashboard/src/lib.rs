@@ -18,6 +18,7 @@ mod overview;
 mod own_tests;
 mod pauses;
 mod preferences;
+mod profiles;
 mod providers;
 mod recipient_links;
 mod recipients;
@@ -28,6 +29,7 @@ mod session_auth;
 mod sso;
 mod stop_email;
 mod support_access;
+mod topics;
 mod users;
 
 use std::sync::Arc;

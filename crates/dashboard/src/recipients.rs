@@ -123,7 +123,7 @@ pub(crate) async fn list(
     Ok(Json(json!({"data": rows, "next_cursor": page.next_cursor, "revealed": reveals_addresses})))
 }
 
-fn to_row(api: &Api, owner: &Owner, id: &str, profile: Option<Profile>, reveals_addresses: bool) -> Value {
+pub(crate) fn to_row(api: &Api, owner: &Owner, id: &str, profile: Option<Profile>, reveals_addresses: bool) -> Value {
     let format_address =
         |channel, value: Address| if reveals_addresses { value.0 } else { address::mask(channel, &value) };
     let is_stored = profile.is_some();

@@ -4,14 +4,14 @@ use std::sync::LazyLock;
 
 use axum::Json;
 use belfry_admin::users::DashboardPermission::{
-    Administer, Broadcast, Edit, OpenOwnTests, Operate, Reveal, Support, View,
+    Administer, Broadcast, Edit, EditProfiles, OpenOwnTests, Operate, Reveal, Support, View,
 };
 use belfry_api::routes::Route;
 
 use crate::{
     activity, assets, audiences, block, drill, due, first_steps, installation, messages, names, otp, outbox, overview,
-    pauses, preferences, providers, recipient_links, recipients, reconcile, rules, sso, stop_email, support_access,
-    users,
+    pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules, sso, stop_email,
+    support_access, topics, users,
 };
 
 pub static ROUTES: LazyLock<Vec<Route>> =
@@ -79,6 +79,8 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/recipients", recipients::list).allow(Support),
         Route::post("/admin/api/recipient", recipients::read).allow(Support),
         Route::get("/admin/api/recipient-links/{id}", recipient_links::open).allow(Support),
+        Route::post("/admin/api/recipient/profile", profiles::save).allow_audited(EditProfiles),
+        Route::post("/admin/api/subscribers", topics::list_subscribers).allow(Support),
         Route::post("/admin/api/recipient/runs", recipients::list_runs).allow(Support),
         Route::post("/admin/api/recipient/preferences", preferences::update).allow_audited(Support),
         Route::post("/admin/api/recipient/resubscribe", preferences::resubscribe).allow_audited(Support),

@@ -52,7 +52,10 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
             "workflows",
         ],
     ),
-    ("dashboard", &["accept", "admin", "api", "core", "domain", "maintenance", "request", "service", "templates"]),
+    (
+        "dashboard",
+        &["accept", "admin", "api", "core", "directory", "domain", "maintenance", "request", "service", "templates"],
+    ),
     (
         "cli",
         &[

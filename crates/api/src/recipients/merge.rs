@@ -161,11 +161,22 @@ pub async fn patch(
 ) -> Result<(StatusCode, Json<RecipientView>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let patch = read_patch(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
-    let owner = auth.caller.owner();
-    let mut merges = plan(&api, &owner, vec![(String::new(), InlineRecipient { id, patch })]).await?;
-    write(&api, &owner, &merges).await?;
+    merge_one(&api, &auth.caller.owner(), InlineRecipient { id, patch }).await
+}
+
+/// Merges a patch into one profile.
+///
+/// # Errors
+/// 409, 422 or 503.
+pub async fn merge_one(
+    api: &Api,
+    owner: &Owner,
+    person: InlineRecipient,
+) -> Result<(StatusCode, Json<RecipientView>), Problem> {
+    let mut merges = plan(api, owner, vec![(String::new(), person)]).await?;
+    write(api, owner, &merges).await?;
     let PlannedMerge { write, merged, .. } = merges.pop().ok_or_else(Problem::not_found)?;
-    Ok((upsert_status(write.is_new), Json(RecipientView::new(&api, &owner, write.id, &merged))))
+    Ok((upsert_status(write.is_new), Json(RecipientView::new(api, owner, write.id, &merged))))
 }
 
 /// Create or change many recipients

@@ -5,7 +5,7 @@ pub mod block;
 pub mod dead_tokens;
 pub mod destinations;
 pub(crate) mod list;
-pub(crate) mod merge;
+pub mod merge;
 pub mod token;
 
 use std::collections::BTreeMap;

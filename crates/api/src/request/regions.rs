@@ -80,7 +80,10 @@ impl Api {
     }
 
     /// Checks that a recipient named in a request body belongs to this region.
-    pub(crate) fn check_recipient_region(&self, caller: &Caller, recipient: &str) -> Result<(), Problem> {
+    ///
+    /// # Errors
+    /// 421.
+    pub fn check_recipient_region(&self, caller: &Caller, recipient: &str) -> Result<(), Problem> {
         let other_region = (self.deps.policy)().regions.intent_home(&caller.tenant, Some(recipient));
         other_region.map_or(Ok(()), |other_region| Err(Problem::misdirected(other_region)))
     }
