@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use belfry_imports::sandboxed::ReadProfiles;
 use belfry_sandbox::Settings;
 use belfry_sandbox::child::{self, Handler};
 use belfry_service::broadcasts::ReadWorkbook;
@@ -31,6 +32,6 @@ pub fn settings(config: &Config, program: Option<&str>) -> Settings {
 /// As [`child::run`].
 pub fn run_child(memory_mib: u32) -> io::Result<()> {
     let mut handlers = belfry_templates::SANDBOX_JOBS.to_vec();
-    handlers.push(Handler::of::<ReadWorkbook>());
+    handlers.extend([Handler::of::<ReadWorkbook>(), Handler::of::<ReadProfiles>()]);
     child::run(handlers, memory_mib)
 }

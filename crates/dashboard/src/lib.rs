@@ -8,6 +8,7 @@ mod cookies;
 mod drill;
 mod due;
 mod first_steps;
+mod import;
 mod installation;
 mod masking;
 mod messages;

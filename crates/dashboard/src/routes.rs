@@ -9,8 +9,8 @@ use belfry_admin::users::DashboardPermission::{
 use belfry_api::routes::Route;
 
 use crate::{
-    activity, assets, audiences, block, drill, due, first_steps, installation, messages, names, otp, outbox, overview,
-    pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules, sso, stop_email,
+    activity, assets, audiences, block, drill, due, first_steps, import, installation, messages, names, otp, outbox,
+    overview, pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules, sso, stop_email,
     support_access, topics, users,
 };
 
@@ -80,6 +80,8 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/recipient", recipients::read).allow(Support),
         Route::get("/admin/api/recipient-links/{id}", recipient_links::open).allow(Support),
         Route::post("/admin/api/recipient/profile", profiles::save).allow_audited(EditProfiles),
+        Route::post("/admin/api/import/check", import::check).allow(Operate),
+        Route::post("/admin/api/import", import::run).allow_audited(Operate),
         Route::post("/admin/api/subscribers", topics::list_subscribers).allow(Support),
         Route::post("/admin/api/recipient/runs", recipients::list_runs).allow(Support),
         Route::post("/admin/api/recipient/preferences", preferences::update).allow_audited(Support),

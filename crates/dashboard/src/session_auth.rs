@@ -247,8 +247,8 @@ async fn summarize_body(
     body: Body,
 ) -> Result<(String, Body), Problem> {
     let max_bytes = match route {
-        // An audience is streamed, and its rows do not belong in the audit log.
-        "/v1/broadcasts/{id}/audience" => return Ok((String::new(), body)),
+        // A file's rows do not belong in the audit log.
+        "/v1/broadcasts/{id}/audience" | "/admin/api/import" => return Ok((String::new(), body)),
         "/v1/broadcasts" => MAX_CREATE_BYTES,
         _ if route.starts_with("/v1/templates/") => MAX_TEMPLATE_BODY_BYTES,
         _ if route.starts_with("/v1/workflows/") => MAX_BODY_BYTES,

@@ -8,6 +8,7 @@ mod import;
 pub mod opt_outs;
 pub mod profiles;
 pub mod report;
+pub mod sandboxed;
 mod target;
 
 pub use self::check::{ANSWER_HINT, FileCheck, check_file};

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use belfry_sandbox::{Job, JobError, JobIo, JobStream, Sandbox};
-use belfry_tables::{Column, Header, Item, LineProblem, Options, Row, TableError, Workbook};
+use belfry_tables::{Item, Options, SerializedItem, TableError, Workbook};
 use serde::{Deserialize, Serialize};
 
 use super::file::{SCHEMA, to_field_problems};
@@ -49,7 +49,7 @@ impl WorkbookStream {
     pub async fn next_batch(&mut self) -> Result<Option<Vec<Item>>, UploadError> {
         let batch: Option<Batch> = self.0.next().await.map_err(to_upload_error)?;
         let items = batch.transpose().map_err(|error| UploadError::File(to_field_problems(error)))?;
-        Ok(items.map(|items| items.into_iter().map(Item::from).collect()))
+        Ok(items.map(|items| items.into_iter().map(|item| item.into_item(&SCHEMA)).collect()))
     }
 }
 
@@ -96,58 +96,6 @@ impl Job for ReadWorkbook {
             true
         });
         emit(result.map(|()| items));
-    }
-}
-
-/// An [`Item`] whose columns name their fields with owned strings.
-#[derive(Serialize, Deserialize)]
-enum SerializedItem {
-    Header { line: u64, columns: Vec<SerializedColumn>, is_bare_list: bool },
-    Row(Row),
-    Json { line: u64, text: String },
-    BadRow(LineProblem),
-    Note(LineProblem),
-}
-
-#[derive(Serialize, Deserialize)]
-struct SerializedColumn {
-    name: String,
-    field: Option<String>,
-    data_name: Option<String>,
-}
-
-impl From<Item> for SerializedItem {
-    fn from(item: Item) -> Self {
-        let convert =
-            |Column { name, field, data_name }| SerializedColumn { name, field: field.map(str::to_owned), data_name };
-        match item {
-            Item::Header(Header { line, columns, separator: _, is_bare_list }) => {
-                Self::Header { line, columns: columns.into_iter().map(convert).collect(), is_bare_list }
-            }
-            Item::Row(row) => Self::Row(row),
-            Item::Json { line, text } => Self::Json { line, text },
-            Item::BadRow(problem) => Self::BadRow(problem),
-            Item::Note(note) => Self::Note(note),
-        }
-    }
-}
-
-impl From<SerializedItem> for Item {
-    fn from(item: SerializedItem) -> Self {
-        let convert = |SerializedColumn { name, field, data_name }| {
-            let field = SCHEMA.fields.iter().map(|known| known.name).find(|known| Some(*known) == field.as_deref());
-            Column { name, field, data_name }
-        };
-        match item {
-            SerializedItem::Header { line, columns, is_bare_list } => {
-                let columns = columns.into_iter().map(convert).collect();
-                Self::Header(Header { line, columns, separator: None, is_bare_list })
-            }
-            SerializedItem::Row(row) => Self::Row(row),
-            SerializedItem::Json { line, text } => Self::Json { line, text },
-            SerializedItem::BadRow(problem) => Self::BadRow(problem),
-            SerializedItem::Note(note) => Self::Note(note),
-        }
     }
 }
 
