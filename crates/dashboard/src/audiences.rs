@@ -3,7 +3,6 @@
 use axum::Json;
 use axum::extract::{Extension, State};
 use belfry_admin::users::{DashboardPermission, Session};
-use belfry_api::problem::Problem;
 use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::request::path::Id;
 use belfry_api::state::SharedApi;
@@ -56,7 +55,7 @@ pub(crate) async fn list_sample_people(
 ) -> JsonResult {
     let owner = auth.caller.owner();
     let broadcasts = &api.deps.broadcasts;
-    let broadcast = api.call_store("broadcast", broadcasts.find(&owner, id)).await?.ok_or_else(Problem::not_found)?;
+    let broadcast = crate::broadcasts::find(&api, &owner, id).await?;
     let notes = api.call_store("broadcast", broadcasts.upload_notes(&broadcast)).await?;
     let names = notes.filter.map(|filter| filter.attribute_names()).unwrap_or_default();
     let people = api.call_store("recipient", broadcasts.sample_people(&broadcast)).await?;

@@ -4,6 +4,7 @@ mod activity;
 mod assets;
 mod audiences;
 mod block;
+mod broadcasts;
 mod cookies;
 mod drill;
 mod due;

@@ -15,6 +15,7 @@ const MAX_RESPONSE_BYTES: usize = 32 << 20;
 pub(crate) fn is_authored_content(route: &str) -> bool {
     ["/v1/brands", "/v1/categories", "/v1/promotions", "/v1/templates"].iter().any(|prefix| route.starts_with(prefix))
         || matches!(route.strip_prefix("/v1/workflows/{name}/"), Some("draft" | "play"))
+        || route == "/admin/api/broadcasts/{id}/setup"
 }
 
 /// Masks any JSON response, so that an API route newly exposed to the dashboard is covered automatically.

@@ -32,7 +32,12 @@ pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
     let providers = Vec::from_iter(policy.providers.keys().filter(|name| *name != UNSERVED_PROVIDER));
     let required_classes = policy.classes.values().filter(|class| class.required).map(|class| &class.name);
     let trackable = policy.links.pages.iter().filter(|(class, _)| is_trackable_class(class));
+    let sends_receipts =
+        |name: &String| policy.providers.get(name).is_some_and(|provider| provider.adapter.sends_receipts());
+    let is_confirmed =
+        |channel: &&ChannelKind| policy.channel_providers(**channel).any(|route| sends_receipts(&route.provider));
     Json(json!({
+        "confirmed_channels": Vec::from_iter(ChannelKind::ALL.iter().filter(is_confirmed)),
         "unmeasured": unmeasured,
         "track": BTreeMap::from_iter(trackable.map(|(class, page)| (class, &page.track))),
         "classes": Vec::from_iter(policy.classes.keys()),

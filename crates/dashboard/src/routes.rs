@@ -9,9 +9,9 @@ use belfry_admin::users::DashboardPermission::{
 use belfry_api::routes::Route;
 
 use crate::{
-    activity, assets, audiences, block, drill, due, first_steps, import, installation, messages, names, otp, outbox,
-    overview, pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules, sso, stop_email,
-    support_access, topics, users,
+    activity, assets, audiences, block, broadcasts, drill, due, first_steps, import, installation, messages, names,
+    otp, outbox, overview, pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules,
+    sso, stop_email, support_access, topics, users,
 };
 
 pub static ROUTES: LazyLock<Vec<Route>> =
@@ -68,6 +68,8 @@ fn session_routes() -> Vec<Route> {
         Route::get("/admin/api/notifications/{id}/same-content", activity::list_same_content).allow(View),
         Route::post("/admin/api/broadcasts/{id}/sample", messages::render_broadcast_sample).allow_audited(Broadcast),
         Route::get("/admin/api/broadcasts/{id}/people", audiences::list_sample_people).allow(Broadcast),
+        Route::get("/admin/api/broadcasts/{id}/setup", broadcasts::read_setup).allow(Broadcast),
+        Route::post("/admin/api/broadcasts/{id}/time", broadcasts::reschedule).allow_audited(Broadcast),
         Route::get("/admin/api/attributes", audiences::list_attributes).allow(Broadcast).allow(Edit),
         Route::get("/admin/api/workflow-messages/{id}", activity::count_workflow_messages).allow(View),
         Route::get("/admin/api/digests", providers::list_open_digests).allow(View),

@@ -285,6 +285,9 @@ pub fn broadcast_error_problem(error: BroadcastError) -> Problem {
             "The class's dedup_window has passed since the broadcast began, so rows could be sent twice. Create a new \
              broadcast for those who have not got it.",
         ),
+        BroadcastError::Begun => {
+            (Code::InvalidState, "The broadcast has begun, so its time cannot change. Pause it instead.")
+        }
         BroadcastError::CleanupPending => (Code::Busy, "Earlier uploads are still being cleaned up."),
         BroadcastError::TooLarge => {
             (Code::BodyTooLarge, "An audience can have at most 12,800,000 rows, or fewer if the rows are large.")

@@ -467,12 +467,14 @@ impl AudienceNotesView {
             warnings: notes.warnings.into_iter().map(WarningView::new).collect(),
             damage: notes.damage.map(RowProblemView::new),
             consent: notes.consent.into_iter().map(ConsentValueView::from).collect(),
-            recipients: notes.filter.map(|RecipientFilter { attributes, condition, topic }| RuleView {
-                attributes,
-                condition,
-                topic,
-            }),
+            recipients: notes.filter.map(RuleView::from),
         }
+    }
+}
+
+impl From<RecipientFilter> for RuleView {
+    fn from(RecipientFilter { attributes, condition, topic }: RecipientFilter) -> Self {
+        Self { attributes, condition, topic }
     }
 }
 

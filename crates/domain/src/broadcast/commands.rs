@@ -1,6 +1,6 @@
 //! Operator commands on a broadcast. Each is idempotent.
 
-use super::{Broadcast, BroadcastError, BroadcastState, HaltReason, ProgressBaseline};
+use super::{Broadcast, BroadcastError, BroadcastPlan, BroadcastState, FirstStart, HaltReason, ProgressBaseline};
 use crate::UnixMs;
 
 impl Broadcast {
@@ -44,6 +44,30 @@ impl Broadcast {
             canary_passed: self.canary_passed || self.state == BroadcastState::Paused(HaltReason::Canary),
             fan_out_owner: None,
             progress_baseline: Some(ProgressBaseline { started_at, processed_rows: self.counts.processed }),
+            ..self.next_revision()
+        })
+    }
+
+    /// Changes the time before which no row is fanned out. The state stays as it is.
+    ///
+    /// # Errors
+    /// [`BroadcastError`] if it has finished, or a worker has taken it on.
+    pub fn reschedule(&self, starts_at: UnixMs, now: UnixMs) -> Result<Self, BroadcastError> {
+        if self.is_finished() {
+            return Err(BroadcastError::Finished);
+        }
+        if self.was_fanned_out() {
+            return Err(BroadcastError::Begun);
+        }
+        let due_at = starts_at.max(now);
+        Ok(Self {
+            plan: BroadcastPlan { starts_at: Some(starts_at), ..self.plan.clone() },
+            // After a restore, a running broadcast is paused if this time is earlier than the restore.
+            touched_at: if self.state == BroadcastState::Running { self.touched_at } else { now },
+            first_start: self.first_start.map(|first| FirstStart { at: due_at, ..first }),
+            progress_baseline: self
+                .progress_baseline
+                .map(|baseline| ProgressBaseline { started_at: due_at, ..baseline }),
             ..self.next_revision()
         })
     }

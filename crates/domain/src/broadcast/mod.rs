@@ -117,6 +117,8 @@ pub enum BroadcastError {
     TooLarge,
     /// Rows of an earlier upload may no longer be recognised as duplicates.
     RowsForgotten,
+    /// Rows may have been fanned out already.
+    Begun,
 }
 
 /// How a broadcast is to be sent.

@@ -21,6 +21,7 @@ mod row_numbers;
 pub mod row_service;
 mod rule_check;
 mod send_times;
+mod setup;
 pub mod stored_audience;
 pub mod unsent;
 pub mod upload;

@@ -137,7 +137,7 @@ impl BroadcastService {
         Ok(notes)
     }
 
-    async fn read_notes(&self, key: NotesKey) -> Result<UploadNotes, StoreError> {
+    pub(super) async fn read_notes(&self, key: NotesKey) -> Result<UploadNotes, StoreError> {
         let stored = self.platform.vault.get::<StoredNotes>(key.0).await.or_else(StoreError::absent_if_missing_key)?;
         Ok(stored.map(|stored| stored.notes).unwrap_or_default())
     }
