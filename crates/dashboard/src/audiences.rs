@@ -12,11 +12,10 @@ use belfry_service::broadcasts::attributes::{AttributeSurvey, Frequency, SampleP
 use serde_json::{Value, json};
 
 use crate::JsonResult;
+use crate::masking::MIN_SHARED_BY;
 
 const MAX_LISTED_ATTRIBUTES: usize = 100;
 const MAX_LISTED_VALUES: usize = 10;
-/// A value that fewer recipients share may identify one of them, so only roles that see personal data get it.
-const MIN_SHARED_BY: u64 = 3;
 
 fn sees_personal_data(session: &Session) -> bool {
     session.permissions.contains(&DashboardPermission::Support)

@@ -27,6 +27,7 @@ mod recipients;
 mod reconcile;
 mod routes;
 mod rules;
+mod samples;
 mod session_auth;
 mod sso;
 mod stop_email;

@@ -6,9 +6,16 @@ use axum::http::header;
 use axum::response::Response;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::workflows::TEST_RECIPIENT_PREFIX;
+use belfry_request::address;
 use serde_json::Value;
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
+/// A value that fewer recipients share may identify one of them, so only roles that see personal data get it.
+pub(crate) const MIN_SHARED_BY: u64 = 3;
+
+pub(crate) fn mask_text(text: &str) -> String {
+    text.chars().take(1).chain(['…']).collect()
+}
 
 /// Whether a route returns editable content (such as templates) rather than records about recipients. Such responses
 /// are not masked, because the editor would save the masked values back.
@@ -32,19 +39,29 @@ pub(crate) async fn mask_response(response: Response) -> Result<Response, Proble
     Ok(Response::from_parts(parts, Body::from(json.to_string())))
 }
 
+fn is_address(text: &str) -> bool {
+    text.contains('@') || address::parse_phone(text).is_ok()
+}
+
 fn mask_json(json: &mut Value) {
     match json {
         Value::Array(items) => items.iter_mut().for_each(mask_json),
         Value::Object(members) => {
             members.remove("metadata");
+            // A broadcast's row has its id as its reference, and that is often the recipient's id or address.
+            let is_personal = |reference: &Value| {
+                members.get("recipient") == Some(reference) || reference.as_str().is_some_and(is_address)
+            };
+            let masks_reference = members.get("reference").is_some_and(is_personal);
             for (name, value) in members {
                 match value {
                     // An editor needs this id to send an event to their test.
                     Value::String(text) if text.starts_with(TEST_RECIPIENT_PREFIX) => {}
                     // `digest` is masked too, because a digest key usually identifies its recipient.
                     Value::String(text) if matches!(name.as_str(), "recipient" | "actor" | "digest") => {
-                        *text = text.chars().take(1).chain(['…']).collect();
+                        *text = mask_text(text);
                     }
+                    Value::String(text) if name == "reference" && masks_reference => *text = mask_text(text),
                     nested_value => mask_json(nested_value),
                 }
             }

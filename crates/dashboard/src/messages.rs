@@ -7,7 +7,6 @@ use belfry_accept::response::AcceptOutcome;
 use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_accept::templates::LoadedTemplates;
 use belfry_admin::users::{DashboardPermission, Session};
-use belfry_api::broadcasts::broadcast_error_problem;
 use belfry_api::key_audit::OWN_TESTS_ONLY;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanRead, CanSend};
@@ -16,8 +15,8 @@ use belfry_api::request::path::Id;
 use belfry_api::state::SharedApi;
 use belfry_core::message::RenderedContent;
 use belfry_core::message::sms::count_sms_segments;
+use belfry_domain::DeliveryId;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{BroadcastId, DeliveryId};
 use belfry_request::object::request;
 use belfry_templates::inputs::RenderInputs;
 use belfry_templates::lint::{LintFinding, lint_catalog};
@@ -26,9 +25,6 @@ use serde_json::{Value, json};
 
 use crate::own_tests::authorize_content;
 use crate::{AdminExtension, JsonResult};
-
-/// Number of a broadcast's rows that are rendered for its sample.
-const SAMPLE_ROWS: usize = 3;
 
 request! {
     struct TestSend {
@@ -75,34 +71,6 @@ pub(crate) async fn reveal_message(
         .map(message_json)
         .map(Json)
         .ok_or_else(purged_error)
-}
-
-/// Renders the first rows of a broadcast as they would be sent.
-pub(crate) async fn render_broadcast_sample(
-    State(api): State<SharedApi>,
-    admin: AdminExtension,
-    auth: Authorized<CanRead>,
-    Id(id): Id<BroadcastId>,
-) -> JsonResult {
-    let broadcast = api.call_store("broadcast", api.deps.broadcasts.find(&auth.caller.owner(), id)).await?;
-    let broadcast = broadcast.ok_or_else(Problem::not_found)?;
-    let rows = api.call_store("preview", api.deps.broadcasts.plan_first_rows(&broadcast)).await?;
-    let mut samples = Vec::new();
-    for (line, row) in rows.map_err(broadcast_error_problem)?.into_iter().take(SAMPLE_ROWS) {
-        if row.notification.is_login_code() {
-            return Err(Problem::new(Code::Forbidden, "Login codes are never shown."));
-        }
-        let inputs = serde_json::from_str::<RenderInputs>(&row.inputs).ok();
-        let (Some(delivery), Some(mut inputs)) = (row.deliveries.first(), inputs) else { continue };
-        // Working links would let the viewer change this person's preferences, or count as their clicks.
-        inputs.links.iter_mut().flat_map(|links| links.tokens.values_mut()).for_each(|token| *token = "sample".into());
-        inputs.tracking = None;
-        let message = api.call_store("preview", admin.render_without_attachments(delivery, inputs)).await?;
-        samples.extend(message.map(message_json).map(|message| {
-            json!({"line": line, "channel": delivery.channel, "address": delivery.address_mask, "message": message})
-        }));
-    }
-    Ok(Json(json!({"data": samples})))
 }
 
 /// Runs `work` on the blocking pool, because rendering a whole template is slow.

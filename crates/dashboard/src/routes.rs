@@ -11,7 +11,7 @@ use belfry_api::routes::Route;
 use crate::{
     activity, assets, audiences, block, broadcasts, drill, due, first_steps, import, installation, messages, names,
     otp, outbox, overview, pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules,
-    sso, stop_email, support_access, topics, users,
+    samples, sso, stop_email, support_access, topics, users,
 };
 
 pub static ROUTES: LazyLock<Vec<Route>> =
@@ -66,7 +66,8 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/activity", activity::list).allow(View),
         Route::post("/admin/api/activity/content", activity::reveal_content).allow(Support),
         Route::get("/admin/api/notifications/{id}/same-content", activity::list_same_content).allow(View),
-        Route::post("/admin/api/broadcasts/{id}/sample", messages::render_broadcast_sample).allow_audited(Broadcast),
+        Route::post("/admin/api/broadcasts/{id}/sample", samples::render_first_rows).allow_audited(Broadcast),
+        Route::get("/admin/api/broadcasts/{id}/message", samples::render_masked).allow(Broadcast),
         Route::get("/admin/api/broadcasts/{id}/people", audiences::list_sample_people).allow(Broadcast),
         Route::get("/admin/api/broadcasts/{id}/setup", broadcasts::read_setup).allow(Broadcast),
         Route::post("/admin/api/broadcasts/{id}/time", broadcasts::reschedule).allow_audited(Broadcast),

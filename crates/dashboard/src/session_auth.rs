@@ -26,6 +26,8 @@ use belfry_request::address;
 use belfry_request::caller::DASHBOARD_USER_PREFIX;
 use serde_json::Value;
 
+use crate::masking;
+
 pub(crate) const SESSION_COOKIE: &str = "belfry_session=";
 /// Request fields whose values are written to the audit log. None is a secret, and none is a recipient's address unless
 /// a caller uses addresses as recipient ids.
@@ -215,13 +217,7 @@ async fn handle_session_request(
     parts.extensions.insert(key);
     parts.extensions.insert(session.clone());
     let Some(reason) = reason else {
-        let response = route.run(api, Request::from_parts(parts, body)).await;
-        let sees_personal_data = session.permissions.contains(&DashboardPermission::Support);
-        return if sees_personal_data || crate::masking::is_authored_content(&route.path) {
-            Ok(response)
-        } else {
-            crate::masking::mask_response(response).await
-        };
+        return mask_for(&session, route, route.run(api, Request::from_parts(parts, body)).await).await;
     };
     parts.extensions.insert(BodySender::Key(session.name.as_str().into()));
     let (summary, body) = summarize_body(api, &route.path, &mut parts, body).await?;
@@ -236,7 +232,15 @@ async fn handle_session_request(
     }
     let status = response.status();
     audit.finish(status).await;
-    Ok(response)
+    mask_for(&session, route, response).await
+}
+
+async fn mask_for(session: &Session, route: &Route, response: Response) -> Result<Response, Problem> {
+    if session.permissions.contains(&DashboardPermission::Support) || masking::is_authored_content(&route.path) {
+        Ok(response)
+    } else {
+        masking::mask_response(response).await
+    }
 }
 
 /// Returns a request's fields for the audit log, and the body to pass on to the handler.

@@ -165,8 +165,8 @@ impl BroadcastService {
         Ok(Ok(preview))
     }
 
-    /// Builds notifications from the first rows and returns the valid ones, each with its line number. Nothing is
-    /// accepted.
+    /// Builds notifications from the first rows and returns the valid ones, each with its line number. Deliveries to
+    /// those who have opted out are suppressed. Nothing is accepted.
     pub async fn plan_first_rows(
         &self,
         broadcast: &Broadcast,
@@ -178,10 +178,10 @@ impl BroadcastService {
         let mut rows = decode_chunk(&self.store.get_rows(chunk_id).await?.unwrap_or_default())?;
         rows.truncate(MAX_REPORTED_ROWS);
         let prepared_rows = self.load_row_inputs(broadcast, &content, &rows).await?.prepare(&content, &rows).await;
-        Ok(Ok(prepared_rows
-            .into_iter()
-            .filter_map(|row| Some((row.line, row.candidate.into_planned().ok()?)))
-            .collect()))
+        let (lines, mut planned): (Vec<_>, Vec<_>) =
+            prepared_rows.into_iter().filter_map(|row| Some((row.line, row.candidate.into_planned().ok()?))).unzip();
+        drop(self.intake.apply_suppressions(&mut planned).await);
+        Ok(Ok(lines.into_iter().zip(planned).collect()))
     }
 
     /// Adds the predicted outcome of each row to the counts in `preview`. Returns whether any row has an email.
