@@ -1,27 +1,45 @@
-//! Finds images that email clients do not show. It reads the rendered sample, so it covers HTML, MJML and Markdown.
+//! Finds images that email clients do not show, or that are not described. It reads the rendered sample, so it covers
+//! HTML, MJML and Markdown.
 
 use super::{LintLevel, TemplateLinter, wording};
 use crate::page::markup::{HtmlToken, tokenize_html};
 
 /// Each finding costs a pass over the template's files.
 const MAX_FINDINGS: usize = 10;
+/// What the dashboard's editor inserts with an image.
+const PLACEHOLDER_ALT_TEXT: &str = "Description";
 
 impl TemplateLinter<'_> {
     pub(super) fn check_images(&mut self, html: &str, locale: &str) {
-        let urls = tokenize_html(html).into_iter().filter_map(|token| match token {
-            HtmlToken::Start(tag) if tag.name == "img" => Some(html[tag.attribute("src")?.value.clone()?].trim()),
-            _ => None,
-        });
-        let body_path = self.template.find_body(locale).1.unwrap_or_default();
-        for (url, problem) in urls.filter_map(|url| Some((url, url_problem(url)?))).take(MAX_FINDINGS) {
-            // A URL that is not in the body comes from a shared file or from the data.
-            let files = &self.template.files.files;
-            let source = files.get_key_value(&body_path).into_iter().chain(files).find(|(_, text)| text.contains(url));
-            let location =
-                source.map_or((body_path.as_str(), 0), |(path, text)| (path.as_str(), wording::line_of(text, url)));
+        let tokens = tokenize_html(html);
+        let image_attributes = |name: &'static str| {
+            tokens.iter().filter_map(move |token| match token {
+                HtmlToken::Start(tag) if tag.name == "img" => Some(html[tag.attribute(name)?.value.clone()?].trim()),
+                _ => None,
+            })
+        };
+        for (url, problem) in
+            image_attributes("src").filter_map(|url| Some((url, url_problem(url)?))).take(MAX_FINDINGS)
+        {
             let message = format!("{problem}; use a full https:// URL, or attach the image and write `cid:<file>`");
-            self.add_finding(LintLevel::Warning, "image_source", location, message);
+            self.report_image("image_source", url, locale, message);
         }
+        if let Some(alt) = image_attributes("alt").find(|alt| alt.eq_ignore_ascii_case(PLACEHOLDER_ALT_TEXT)) {
+            let message = "an image still has the placeholder text \"Description\", which screen readers say and clients \
+                           that block images show; describe the image";
+            self.report_image("image_alt", alt, locale, message.into());
+        }
+    }
+
+    /// Adds a warning at the first line that has `text`.
+    fn report_image(&mut self, rule: &'static str, text: &str, locale: &str, message: String) {
+        let body_path = self.template.find_body(locale).1.unwrap_or_default();
+        // Text that is not in the body comes from a shared file or from the data.
+        let files = &self.template.files.files;
+        let source = files.get_key_value(&body_path).into_iter().chain(files).find(|(_, file)| file.contains(text));
+        let location =
+            source.map_or((body_path.as_str(), 0), |(path, file)| (path.as_str(), wording::line_of(file, text)));
+        self.add_finding(LintLevel::Warning, rule, location, message);
     }
 }
 

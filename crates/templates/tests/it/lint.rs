@@ -266,3 +266,18 @@ fn images_that_email_clients_do_not_show_are_flagged() {
     assert_eq!(summarize(&findings), [2, 3].map(|line| ("html.html", line, "image_source", LintLevel::Warning)));
     assert!(findings.iter().all(|finding| finding.message.contains("cid:")));
 }
+
+#[test]
+fn an_image_with_the_editors_placeholder_text_is_flagged() {
+    let lint_body = |body: &str| {
+        lint_files(&[
+            ("t/meta.toml", "description = \"Description\"\nchannels = [\"email\"]\nlocale = \"en\"\n"),
+            ("t/subject.txt", "Hello"),
+            ("t/body.md", body),
+            ("t/sample.json", "{}"),
+        ])
+    };
+    let findings = lint_body("Hello\n\n![Description](https://shop.example/a.png)");
+    assert_eq!(summarize(&findings), [("body.md", 3, "image_alt", LintLevel::Warning)]);
+    assert_eq!(lint_body("Description\n\n![A red chair](https://shop.example/a.png)"), []);
+}
