@@ -174,6 +174,8 @@ impl Delivery {
             (false, _) if self.last_reason_is(&[ReasonCode::Edited]) => {
                 "Edited the earlier message with the same collapse key."
             }
+            (false, _) if self.clicked_at.is_some() => "It arrived: a link in it was clicked.",
+            (false, _) if self.opened_at.is_some() => "It arrived: it was opened.",
             (false, true) => "The provider accepted it; delivery is not confirmed.",
             (false, false) => "The provider accepted it; a delivery receipt may still arrive.",
         }
