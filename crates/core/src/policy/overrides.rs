@@ -7,7 +7,7 @@ use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::{Key, Pace, PacePlan, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use super::{Policy, Route};
+use super::Policy;
 use crate::crypto::vault::{Document, Vault};
 use crate::ports::StoreError;
 
@@ -24,7 +24,7 @@ pub struct ProviderOverride {
     /// One of the provider's [`Policy::backups`], which joins its routes for the diversion. Needs store format 0.7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<String>,
-    /// See [`Route::diverts_unconfirmed`]. Needs store format 0.7.
+    /// See [`super::Route::diverts_unconfirmed`]. Needs store format 0.7.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub diverts_unconfirmed: bool,
     /// When a trial call on the provider's open circuit was last requested. A different value is a new request.
