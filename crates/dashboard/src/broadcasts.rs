@@ -36,9 +36,7 @@ pub(crate) async fn read_setup(
     let broadcast = find(&api, &auth.caller.owner(), id).await?;
     let request = api.call_store("broadcast", api.deps.broadcasts.create_request(&broadcast)).await?;
     let rule = api.call_store("broadcast", api.deps.broadcasts.audience_rule(&broadcast)).await?;
-    Ok(Json(
-        json!({"request": request, "recipients": rule.map(RuleView::from), "has_begun": broadcast.was_fanned_out()}),
-    ))
+    Ok(Json(json!({"request": request, "recipients": rule.map(RuleView::from)})))
 }
 
 pub(crate) async fn reschedule(
