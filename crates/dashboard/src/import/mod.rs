@@ -20,6 +20,7 @@ use belfry_imports::profiles::Profiles;
 use belfry_imports::sandboxed::{ReadError, read_profiles};
 use belfry_imports::{FileCheck, Import, Target as _, check_file};
 use belfry_request::fields::FieldProblem;
+use belfry_service::broadcasts::file::to_field_problems;
 use belfry_tables::{Item, MAX_WORKBOOK_BYTES, OPTION_NAMES, Options};
 use futures::channel::mpsc;
 use futures::{FutureExt as _, Stream, StreamExt as _, TryStreamExt as _, stream};
@@ -43,13 +44,13 @@ struct Upload {
     _slot: SemaphorePermit<'static>,
 }
 
-fn file_problem(reason: impl ToString) -> Problem {
-    Problem::invalid(vec![FieldProblem::new("", reason.to_string())])
+fn file_problem(reason: String) -> Problem {
+    Problem::invalid(vec![FieldProblem::new("/rows", reason)])
 }
 
 fn read_problem(error: ReadError) -> Problem {
     match error {
-        ReadError::Table(error) => file_problem(error),
+        ReadError::Table(error) => Problem::invalid(to_field_problems(error)),
         ReadError::Sandbox(error) if error.is_limit() => file_problem(format!("the file {error}; split it")),
         ReadError::Sandbox(_) => Problem::new(Code::Busy, "The file could not be read just now. Try again."),
     }

@@ -219,7 +219,8 @@ impl AudienceReader {
     }
 }
 
-pub(super) fn to_field_problems(error: TableError) -> Vec<FieldProblem> {
+#[must_use]
+pub fn to_field_problems(error: TableError) -> Vec<FieldProblem> {
     vec![match error {
         TableError::Header(detail) => FieldProblem::new("/header", detail),
         TableError::HeaderNotFound(detail) => {
