@@ -81,7 +81,7 @@ fn one_click_unsubscribes_from_the_category_and_codes_are_still_sent() {
     let path = app.unsubscribe_path();
     let (status, page) = app.fetch_page("GET", &path);
     assert!(
-        status == 200 && page.contains("„Neuigkeiten und Angebote“ nicht mehr an a…@example.com senden?"),
+        status == 200 && page.contains("„Neuigkeiten und Angebote“ nicht mehr an <bdi>a…@example.com</bdi> senden?"),
         "{page}"
     );
     assert!(page.contains("Shop &amp; Co"), "{page}");

@@ -27,7 +27,7 @@ async fn queued_by_class(app: &TestApp, key: &str) -> [bool; 3] {
 
 const NOTHING_SENT_TEXT: &str = "An a…@example.com wird zurzeit nichts gesendet.";
 const REQUIRED_ONLY_TEXT: &str = "An a…@example.com geht zurzeit nur, was immer gesendet wird.";
-const CATEGORY_BLOCKED_TEXT: &str = "„Angebote“ wird zurzeit nicht an a…@example.com gesendet.";
+const CATEGORY_BLOCKED_TEXT: &str = "„Angebote“ wird zurzeit nicht an <bdi>a…@example.com</bdi> gesendet.";
 
 #[tokio::test]
 async fn a_page_shows_what_is_blocked_and_what_is_still_sent() {
@@ -98,7 +98,7 @@ async fn other_channels_can_still_be_chosen_when_the_address_is_suppressed() {
     suppress(&app, json!({})).await;
     let page = visit(&app, Method::GET, &path, None).await.text;
     for expected_fragment in [
-        "No messages are currently sent to a…@example.com.",
+        "No messages are currently sent to <bdi>a…@example.com</bdi>.",
         "disabled>Email (currently blocked)",
         "name=\"on\" value=\"marketing/sms\" checked>SMS",
         // Login codes are still sent by SMS.
@@ -109,7 +109,7 @@ async fn other_channels_can_still_be_chosen_when_the_address_is_suppressed() {
     let page_after_save = visit(&app, Method::POST, &path, Some("shown=marketing%2Fsms")).await.text;
     assert!(
         page_after_save.contains("Saved.")
-            && page_after_save.contains("No messages are currently sent to a…@example.com"),
+            && page_after_save.contains("No messages are currently sent to <bdi>a…@example.com</bdi>"),
         "{page_after_save}"
     );
 }

@@ -72,7 +72,7 @@ async fn get_changes_nothing_and_one_click_unsubscribes_from_that_category_only(
         let page_response = visit(&app, Method::GET, &path, None).await;
         assert_eq!(page_response.status, 200);
         assert!(
-            page_response.text.contains("„Angebote“ nicht mehr an a…@example.com senden?"),
+            page_response.text.contains("„Angebote“ nicht mehr an <bdi>a…@example.com</bdi> senden?"),
             "{}",
             page_response.text
         );
@@ -87,7 +87,7 @@ async fn get_changes_nothing_and_one_click_unsubscribes_from_that_category_only(
         // No redirect and no cookie: the mail client checks only the status.
         assert_eq!((unsubscribe_response.status.as_u16(), unsubscribe_response.header("set-cookie")), (200, None));
         assert!(
-            unsubscribe_response.text.contains("wird nicht mehr an a…@example.com gesendet"),
+            unsubscribe_response.text.contains("wird nicht mehr an <bdi>a…@example.com</bdi> gesendet"),
             "{}",
             unsubscribe_response.text
         );
@@ -109,7 +109,7 @@ async fn get_changes_nothing_and_one_click_unsubscribes_from_that_category_only(
     assert!(page_response.text.contains("Wieder bestellen"), "{}", page_response.text);
     let resubscribe_response = visit(&app, Method::POST, &path, Some("action=resubscribe")).await;
     assert!(
-        resubscribe_response.text.contains("„Angebote“ wird an a…@example.com gesendet."),
+        resubscribe_response.text.contains("„Angebote“ wird an <bdi>a…@example.com</bdi> gesendet."),
         "{}",
         resubscribe_response.text
     );
@@ -186,7 +186,7 @@ async fn a_recipient_chooses_by_category_and_channel() {
         "name=\"on\" value=\"marketing/email\" checked>Email",
         "value=\"transactional/push\" checked>Push",
         "name=\"shown\" value=\"receipt/sms\"",
-        "Messages for a…@example.com",
+        "Messages for <bdi>a…@example.com</bdi>",
         "Always sent",
     ] {
         assert!(page.contains(expected_fragment), "{expected_fragment}: {page}");

@@ -8,7 +8,7 @@ use belfry_directory::preferences::snapshot::Snapshot;
 use belfry_domain::ChannelKind;
 use belfry_domain::quiet_hours::OwnQuietHours;
 use belfry_domain::zone::Zone;
-use minijinja::{Value, context};
+use minijinja::{HtmlEscape, Value, context};
 
 use super::layout::PageContent;
 use super::translations::{Translations, localized_title};
@@ -77,12 +77,14 @@ impl Controls<'_> {
     fn texts(&self) -> BTreeMap<&'static str, Value> {
         let category = self.link.category.as_deref().map(|name| self.title(name)).unwrap_or_default();
         let mask = self.snapshot.address(ChannelKind::Email).map_or("", |address| &address.mask);
-        let values = [("{category}", category.as_str()), ("{address}", mask), ("{sender}", self.sender)];
-        self.translations
-            .texts
-            .iter()
-            .map(|(key, text)| (key.as_str(), fill_placeholders(text, &values).into()))
-            .collect()
+        let values = [("{category}", category.as_str()), ("{sender}", self.sender)];
+        // The element keeps the address on one line. Browsers would break it after its ellipsis.
+        let address_html = format!("<bdi>{}</bdi>", HtmlEscape(mask));
+        let fill = |text: &str| {
+            let escape = |part| HtmlEscape(&fill_placeholders(part, &values)).to_string();
+            Value::from_safe_string(Vec::from_iter(text.split("{address}").map(escape)).join(&address_html))
+        };
+        self.translations.texts.iter().map(|(key, text)| (key.as_str(), fill(text))).collect()
     }
 
     fn title(&self, name: &str) -> String {
@@ -147,11 +149,14 @@ impl Controls<'_> {
         };
         let describe_class = |rows: &[CategoryChoice]| {
             let class = &rows[0].class;
+            let has_switch_on =
+                rows.iter().flat_map(|row| row.by_channel.values()).any(|status| *status == SubscriptionStatus::On);
+            let can_change = |is_enabled: &&bool| rows.iter().any(has_open_channel) && (has_switch_on || !**is_enabled);
             context! {
                 name => class,
                 title => self.title(class),
                 has_categories => rows[0].category != *class,
-                is_enabled => choices.enabled_classes.get(class).filter(|_| rows.iter().any(has_open_channel)),
+                is_enabled => choices.enabled_classes.get(class).filter(can_change),
                 rows => Value::from_iter(rows.iter().map(describe)),
             }
         };
