@@ -44,12 +44,16 @@ export interface Heartbeat {
   over_ms: number;
   /** Rate limits and certificate expiry times by provider, and the clock's offset from the store's. */
   lasting: { paces: Record<string, number>; certificates: Record<string, number>; skew_ms?: number };
+  /** By provider. `failures` counts the failed calls since `accepted_at`. Absent before release 0.7. */
+  latest_calls?: Record<string, { accepted_at: number | null; failed_at: number | null; failures: number }>;
   circuits: Circuit[];
   flows: Flow[];
 }
 
 export interface ProviderOverride {
   diverted?: boolean;
+  /** Whether the diversion includes the messages that may have arrived. */
+  diverts_unconfirmed?: boolean;
   rate?: number | null;
 }
 
@@ -78,6 +82,8 @@ export interface Snapshot {
   providers: Record<string, string>;
   /** The providers that each one can be diverted to. */
   stand_ins: Record<string, string[]>;
+  /** The unused providers that each one could be diverted to. Absent before release 0.7. */
+  backups?: Record<string, string[]>;
   pauses: { what: string; name: string | null; tenant: string | null }[];
   /** The shortest deduplication window. */
   window_s: number | null;

@@ -6,9 +6,12 @@
   import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
   import { readMissed } from "../api/missed";
   import { listFailedRuns } from "../api/workflows";
+  import { retryNow } from "../providers/actions";
+  import DivertButton from "../providers/DivertButton.svelte";
   import { live } from "../shell/live.svelte";
   import { link } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
+  import ActionButton from "../ui/ActionButton.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
   import { Resource } from "../ui/resource.svelte";
   import { FAILED_RUNS, healthIssues } from "./health";
@@ -33,13 +36,19 @@
 
 {#if issues.length}
   <ul aria-label="Needs attention">
-    {#each issues as { tone, text, to }, index (index)}
+    {#each issues as { tone, text, to, outage }, index (index)}
       <li data-row data-tone={tone}>
         <a href={link(...to)}>
           {#if tone === "danger"}<CircleAlert size={16} />{:else}<TriangleAlert size={16} />{/if}
           <span><span class="sr-only">{tone === "danger" ? "Urgent:" : "Warning:"}</span> {text}</span>
           <ChevronRight size={15} />
         </a>
+        {#if outage}
+          <div class="row remedies">
+            <DivertButton provider={outage} />
+            <ActionButton {...retryNow(outage.name)} size="sm" />
+          </div>
+        {/if}
       </li>
     {/each}
   </ul>
@@ -62,6 +71,12 @@
   li + li {
     border-top: 1px solid var(--border);
   }
+  li[data-tone="danger"] {
+    background: color-mix(in srgb, var(--tone) 6%, var(--surface));
+  }
+  .remedies {
+    padding: 2px 14px 12px 40px;
+  }
   a,
   p {
     display: flex;
@@ -82,7 +97,6 @@
     color: inherit;
     text-decoration: none;
     [data-tone="danger"] > & {
-      background: color-mix(in srgb, var(--tone) 6%, var(--surface));
       font-weight: 500;
     }
     li > &:hover {

@@ -11,6 +11,8 @@ export interface HealthIssue {
   text: string;
   /** The arguments of `link` for the screen that helps. */
   to: [string, ...string[]];
+  /** The provider, if the issue is that it is down. */
+  outage?: ProviderStatus;
 }
 
 const DAY_MS = 86_400_000;
@@ -49,7 +51,7 @@ function* storeIssues({ now, read_at, away, unfit, findings, restored_at, held_b
   }
 }
 
-function* nodeIssues(snapshot: Snapshot, canChangeSettings: boolean) {
+function* nodeIssues(snapshot: Snapshot) {
   const consequences = { worker: "nothing is sent", scheduler: "scheduled work does not run" };
   for (const [role, consequence] of Object.entries(consequences)) {
     if (!snapshot.away && !activeNodes(snapshot).some(({ roles }) => roles.includes(role))) {
@@ -62,26 +64,40 @@ function* nodeIssues(snapshot: Snapshot, canChangeSettings: boolean) {
   if (snapshot.differing_sections?.length) {
     yield warning(`The nodes' configurations differ in: ${snapshot.differing_sections.join(", ")}.`, "nodes");
   }
+  if (snapshot.recent.overflow) yield warning("There are too many counters, so some charts are incomplete.", "nodes");
+}
+
+function* configIssues(snapshot: Snapshot, canChangeSettings: boolean) {
   for (const configWarning of configWarnings(snapshot)) {
     const { text, isUrgent, screen } = adviceFor(configWarning, snapshot.recent);
     yield (isUrgent ? danger : warning)(text, canChangeSettings && screen ? screen : "nodes");
   }
-  if (snapshot.recent.overflow) yield warning("There are too many counters, so some charts are incomplete.", "nodes");
+}
+
+function outageOf(provider: ProviderStatus): HealthIssue | undefined {
+  const { name, channel, circuit, isFailing, failureStreak, override, waiting } = provider;
+  if (!circuit && !isFailing) return undefined;
+  const state = circuit
+    ? `${circuit.service ? "partly " : ""}stopped: ${circuit.hint}`
+    : `failing: its last ${plural(failureStreak, "call")} failed`;
+  // The failures of these channels may be those of a single customer's URL.
+  const isWhole = circuit ? !circuit.service : !!channel && !["webhook", "chat"].includes(channel);
+  const text = `Provider ${name} is ${state}. ${plural(waiting, "message is", "messages are")} waiting.`;
+  const isHandled = override.diverted && !waiting;
+  return { ...(isWhole && !isHandled ? danger : warning)(text, "providers"), outage: provider };
 }
 
 function* providerIssues(provider: ProviderStatus, now: number) {
-  const { name, circuit, override, waiting, oldestDueMs, calls, accepted, certificateExpiresAt } = provider;
-  if (circuit) {
-    const backlog = plural(waiting, "message is", "messages are");
-    const text = `Provider ${name} is ${circuit.service ? "partly " : ""}stopped: ${circuit.hint}. ${backlog} waiting.`;
-    yield (circuit.service ? warning : danger)(text, "providers");
-  } else {
+  const { name, override, oldestDueMs, calls, accepted, certificateExpiresAt } = provider;
+  const outage = outageOf(provider);
+  if (outage) yield outage;
+  else {
     if (oldestDueMs > STUCK_AFTER_MS) {
       yield warning(`Messages for provider ${name} are up to ${formatDuration(oldestDueMs)} late.`, "providers");
     }
     if ((calls >= 10 || (calls >= 3 && !accepted)) && accepted < calls * 0.8) {
-      const share = `${formatNumber(accepted)} of ${formatNumber(calls)} calls`;
-      yield warning(`Provider ${name} accepted only ${share} in the last 15 minutes.`, "providers");
+      const share = `${accepted ? `only ${formatNumber(accepted)}` : "none"} of ${formatNumber(calls)} calls`;
+      yield warning(`Provider ${name} accepted ${share} in the last 15 minutes.`, "providers");
     }
   }
   if (override.diverted) yield warning(`Provider ${name} is diverted, so others send its messages.`, "providers");
@@ -130,15 +146,21 @@ function* pauseIssues({ pauses }: Snapshot) {
 
 export const FAILED_RUNS = warning("Workflow runs have failed in this environment.", "failed-runs");
 
-/** The most serious issue is first. */
+/** The most serious issue is first. An outage comes before any warning about the configuration. */
 export function healthIssues(snapshot: Snapshot, canChangeSettings = false): HealthIssue[] {
+  const standing = [...configIssues(snapshot, canChangeSettings)];
   const issues = [
     ...storeIssues(snapshot),
-    ...nodeIssues(snapshot, canChangeSettings),
+    ...nodeIssues(snapshot),
     ...providerStatuses(snapshot).flatMap((provider) => [...providerIssues(provider, snapshot.now)]),
     ...queueIssues(snapshot),
     ...trafficIssues(snapshot),
     ...pauseIssues(snapshot),
+    ...standing,
   ];
-  return issues.sort((a, b) => Number(b.tone === "danger") - Number(a.tone === "danger"));
+  function rank(issue: HealthIssue): number {
+    if (issue.tone === "danger") return standing.includes(issue) ? 2 : 0;
+    return issue.outage ? 1 : 3;
+  }
+  return issues.sort((a, b) => rank(a) - rank(b));
 }

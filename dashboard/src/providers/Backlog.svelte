@@ -1,6 +1,6 @@
 <!-- What waits for a provider, by lane and by class, and the provider's last error. -->
 <script lang="ts">
-  import { get } from "../api/client";
+  import { readBacklog } from "../api/backlog";
   import { live } from "../shell/live.svelte";
   import Badge from "../ui/Badge.svelte";
   import { capitalize, formatDuration, formatNumber } from "../ui/format";
@@ -10,18 +10,10 @@
   import type { Column } from "../ui/types";
   import type { ProviderStatus } from "./status";
 
-  interface ClassBacklog {
-    classes: Record<string, { all: number; expire_in_10_min: number; expire_in_60_min: number }>;
-    counted: number;
-    is_sample: boolean;
-    /** When the provider last returned an error, and what it was. */
-    words?: [at: number, text: string] | null;
-  }
-
   let { provider }: { provider: ProviderStatus } = $props();
 
   // Derived, so that a new snapshot does not load the backlog again.
-  const path = $derived(`/admin/api/providers/${provider.name}`);
+  const providerName = $derived(provider.name);
   const readAt = $derived(live.snapshot.read_at ?? live.snapshot.now);
 
   const columnsOf = (first: string, ...figures: string[]) => [
@@ -52,7 +44,7 @@
   </Table>
   {#if provider.waiting}
     <div class="stack" style:--gap="8px">
-      <Load from={() => get<ClassBacklog>(path)} every={10}>
+      <Load from={() => readBacklog(providerName)} every={10}>
         {#snippet children({ classes, counted, is_sample, words })}
           <Table
             label="Classes waiting for {provider.name}"
@@ -68,7 +60,9 @@
             {/snippet}
           </Table>
           {#if is_sample}<small>Only the first {formatNumber(counted)} were counted.</small>{/if}
-          {#if words}<small>Last response, <Time at={words[0]} />: <code>{words[1]}</code></small>{/if}
+          {#if words && words[0] > provider.acceptedAt}<small>
+              Last response, <Time at={words[0]} />: <code>{words[1]}</code>
+            </small>{/if}
         {/snippet}
       </Load>
     </div>

@@ -3,7 +3,6 @@
   import type { Snippet } from "svelte";
   import { live } from "../shell/live.svelte";
   import { link } from "../shell/router.svelte";
-  import { can } from "../shell/session.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import Badge from "../ui/Badge.svelte";
   import Callout from "../ui/Callout.svelte";
@@ -15,8 +14,11 @@
   import Menu from "../ui/Menu.svelte";
   import Stat from "../ui/Stat.svelte";
   import Time from "../ui/Time.svelte";
+  import type { MenuEntry } from "../ui/types";
   import { recoveryActions, trafficActions } from "./actions";
   import Backlog from "./Backlog.svelte";
+  import { confirmDivert, divertLabel } from "./divert";
+  import DivertButton from "./DivertButton.svelte";
   import type { ProviderStatus } from "./status";
 
   interface Props {
@@ -31,12 +33,14 @@
 
   const { name, channel, circuit, override, calls, accepted, rateLimit, meanLatencyMs, oldestDueMs } =
     $derived(provider);
-  const menuItems = $derived(
-    (can("operate") ? trafficActions(provider, live.snapshot.stand_ins[name] ?? []) : []).map((action) => ({
+  const menuItems = $derived<MenuEntry[]>([
+    !!divertLabel(provider) && { label: "Divert", permission: "operate", onselect: () => confirmDivert(provider) },
+    ...trafficActions(provider).map((action): MenuEntry => ({
       label: action.label,
+      permission: "operate",
       onselect: () => confirmAction(action),
     })),
-  );
+  ]);
 </script>
 
 <Card label={name}>
@@ -56,7 +60,9 @@
       {#if override.diverted}<Badge tone="warning">Diverted</Badge>{/if}
       {#if override.rate}<Badge tone="warning">Limited to {formatNumber(override.rate)}/s</Badge>{/if}
       {#if provider.isPaused}<a href={link("pauses")}><Badge tone="warning">Paused</Badge></a>{/if}
-      {#if circuit}<Badge tone="danger">Circuit open</Badge>{:else if inactive}<Badge tone="warning">
+      {#if circuit}<Badge tone="danger">Circuit open</Badge>{:else if provider.isFailing}<Badge tone="danger">
+          Failing
+        </Badge>{:else if inactive}<Badge tone="warning">
           {inactive}
         </Badge>{:else if !provider.isPaused && (channel || isConfigured || name === "outbox")}<Badge tone="success">
           Active
@@ -65,18 +71,21 @@
     <Menu label="Actions for {name}" items={menuItems} />
   </div>
 
-  {#if circuit}
-    <Callout tone="danger" title={capitalize(circuit.hint)}>
-      Sending{circuit.service ? ` to ${circuit.service}` : ""} stopped at <Time at={circuit.since} exact /> ({humanize(
-        circuit.cause,
-      )}). Messages wait, and are sent once this is fixed unless they expire first.
-      {#if can("operate")}
-        <div class="row recovery">
-          {#each recoveryActions(provider) as action, index (action.label)}
-            <ActionButton {...action} size="sm" variant={index ? "secondary" : "primary"} />
-          {/each}
-        </div>
+  {#if circuit || provider.isFailing}
+    <Callout
+      tone="danger"
+      title={circuit ? capitalize(circuit.hint) : `The last ${plural(provider.failureStreak, "call")} failed`}
+    >
+      {#if circuit}
+        Sending{circuit.service ? ` to ${circuit.service}` : ""} stopped at <Time at={circuit.since} exact /> ({humanize(
+          circuit.cause,
+        )}).
       {/if}
+      Messages wait, and are sent once this is fixed unless they expire first.
+      <div class="row recovery">
+        <DivertButton {provider} />
+        {#each recoveryActions(provider) as action (action.label)}<ActionButton {...action} size="sm" />{/each}
+      </div>
     </Callout>
   {/if}
 

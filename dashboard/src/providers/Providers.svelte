@@ -21,8 +21,18 @@
   const resource = new Resource(async () => (can("administer") ? readSettings() : undefined));
   const settings = $derived(resource.value);
   const entries = $derived(new Map(settings && entriesOf(settings, "providers").map((entry) => [entry.name, entry])));
+  /** The channel of each provider that no route uses, and that another can be diverted to. */
+  const backupChannels = $derived(
+    new Map(
+      Object.entries(live.snapshot.backups ?? {}).flatMap(([name, backups]) =>
+        backups.map((backup) => [backup, live.snapshot.providers[name]] as const),
+      ),
+    ),
+  );
   const providers = $derived(
-    providerStatuses(live.snapshot, [...entries.keys()]).sort((a, b) => Number(!a.circuit) - Number(!b.circuit)),
+    providerStatuses(live.snapshot, [...entries.keys(), ...backupChannels.keys()]).sort(
+      (a, b) => Number(!a.circuit && !a.isFailing) - Number(!b.circuit && !b.isFailing),
+    ),
   );
   let saved = $state.raw<Entry>();
 </script>
@@ -39,10 +49,14 @@
 {#each providers as provider (provider.name)}
   {const entry = $derived(entries.get(provider.name))}
   {const placement = $derived(settings && entry && placementOf(settings, entry))}
+  {const isIdle = $derived(backupChannels.has(provider.name) ? !provider.channel : !!placement && isUnused(placement))}
   <ProviderCard
-    provider={{ ...provider, channel: provider.channel ?? placement?.channel.name }}
+    provider={{
+      ...provider,
+      channel: provider.channel ?? placement?.channel.name ?? backupChannels.get(provider.name),
+    }}
     isConfigured={!!entry}
-    inactive={entry?.problem ? "Invalid" : placement && isUnused(placement) ? "Not in use" : undefined}
+    inactive={entry?.problem ? "Invalid" : isIdle ? "Not in use" : undefined}
   >
     {#if settings && entry}<ProviderSetup {settings} {entry} bind:saved />{/if}
   </ProviderCard>

@@ -3,7 +3,6 @@
   import { sumCounters, type Counters } from "../api/counters";
   import type { Source } from "../api/events";
   import { linkWithQuery } from "../shell/router.svelte";
-  import { can } from "../shell/session.svelte";
   import Button from "../ui/Button.svelte";
   import Card from "../ui/Card.svelte";
   import { formatNumber } from "../ui/format";
@@ -22,7 +21,7 @@
 
 <Card title="Source {source.name}" description="Events in the last 3 days, on all nodes.">
   {#snippet actions()}
-    {#if can("operate")}<Button size="sm" onclick={() => (isTrying = true)}>Try an event</Button>{/if}
+    <Button permission="operate" size="sm" onclick={() => (isTrying = true)}>Try an event</Button>
   {/snippet}
   <div class="stats">
     <Stat label="Accepted" value={formatNumber(count("accepted"))} />

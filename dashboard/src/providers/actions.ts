@@ -25,18 +25,20 @@ const override =
     return "All nodes apply this within seconds.";
   };
 
-/** The ways to deal with an open circuit. */
+export const retryNow = (name: string): Action => ({
+  label: "Retry now",
+  title: `Retry ${name}`,
+  description: `Each worker sends one waiting message, or the next that arrives. If ${name} accepts it, the others follow. A delay that ${name} asked for is still honoured.`,
+  run: override(name, "try_one"),
+});
+
+/** The ways to deal with a provider that is down. */
 export const recoveryActions = ({ name }: ProviderStatus): Action[] => [
+  retryNow(name),
   {
     ...RELOAD,
     label: "Reload credentials",
     description: `If its key is in a file, correct that first. ${RELOAD.description}`,
-  },
-  {
-    label: "Retry now",
-    title: `Retry ${name}`,
-    description: `Each worker sends one waiting message, or the next that arrives. If ${name} accepts it, the circuit closes. A delay that ${name} asked for is still honoured.`,
-    run: override(name, "try_one"),
   },
   {
     label: "Acknowledge",
@@ -46,11 +48,9 @@ export const recoveryActions = ({ name }: ProviderStatus): Action[] => [
   },
 ];
 
-/** `fallbacks` are the providers that its messages can be diverted to. */
-export function trafficActions(provider: ProviderStatus, fallbacks: string[]): Action[] {
+export function trafficActions(provider: ProviderStatus): Action[] {
   const { name, isPaused, waiting } = provider;
   const { rate, diverted } = provider.override;
-  const pausedNote = isPaused ? " Nothing moves while it is paused: divert, then resume it." : "";
   const actions: (Action | false)[] = [
     {
       label: "Limit rate",
@@ -71,13 +71,6 @@ export function trafficActions(provider: ProviderStatus, fallbacks: string[]): A
       description: `${name} gets its share of new messages again.`,
       run: override(name, "take_back"),
     },
-    !diverted &&
-      fallbacks.length > 0 && {
-        label: "Divert",
-        title: `Divert ${name}`,
-        description: `Waiting and new messages go through ${fallbacks.join(" or ")}. Messages that may have arrived stay with ${name}, so that nobody gets one twice.${pausedNote}`,
-        run: override(name, "divert"),
-      },
     !isPaused && {
       label: "Pause",
       title: `Pause ${name}`,

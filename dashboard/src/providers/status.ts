@@ -5,6 +5,7 @@ import {
   currentRates,
   type Circuit,
   type Flow,
+  type Heartbeat,
   type Lane,
   type ProviderOverride,
   type Snapshot,
@@ -18,6 +19,14 @@ export interface ProviderStatus {
   /** The open circuit that covers most and is oldest. */
   circuit?: Circuit;
   override: ProviderOverride;
+  /** The number of calls that have failed since one was last accepted, on any node. */
+  failureStreak: number;
+  acceptedAt: number;
+  isFailing: boolean;
+  /** The providers that its messages can be diverted to: those of its routes. */
+  standIns: string[];
+  /** The providers that no route uses, to which it can be diverted too. */
+  backups: string[];
   isPaused: boolean;
   waiting: number;
   /** How long the oldest due delivery has been due. */
@@ -29,6 +38,15 @@ export interface ProviderStatus {
   meanLatencyMs?: number;
   rateLimit?: number;
   certificateExpiresAt?: number;
+}
+
+const FAILING_AFTER_CALLS = 3;
+
+function latestCallsTo(name: string, nodes: Heartbeat[]) {
+  const latest = nodes.flatMap((node) => node.latest_calls?.[name] ?? []);
+  const acceptedAt = Math.max(0, ...latest.map(({ accepted_at }) => accepted_at ?? 0));
+  const failed = latest.filter(({ failed_at }) => (failed_at ?? 0) > acceptedAt);
+  return { acceptedAt, failureStreak: failed.reduce((total, { failures }) => total + failures, 0) };
 }
 
 /** Every provider that a channel uses, has a backlog, was called recently or is in `otherNames`, by name. */
@@ -49,14 +67,21 @@ export function providerStatuses(snapshot: Snapshot, otherNames: string[] = []):
       .flatMap((node) => node.circuits)
       .filter(({ provider }) => provider === name)
       .sort((a, b) => Number(!!a.service) - Number(!!b.service) || a.since - b.since);
+    const latestCalls = latestCallsTo(name, nodes);
+    const waiting = lanes.reduce((total, lane) => total + lane.waiting, 0);
+    const standIns = snapshot.stand_ins[name] ?? [];
     return {
+      ...latestCalls,
+      isFailing: latestCalls.failureStreak >= FAILING_AFTER_CALLS && calls + waiting > 0,
+      standIns,
+      backups: (snapshot.backups?.[name] ?? []).filter((backup) => !standIns.includes(backup)),
       name,
       channel: snapshot.providers[name],
       lanes,
       circuit,
       override: snapshot.orders[name] ?? {},
       isPaused: snapshot.pauses.some((pause) => pause.what === "provider" && pause.name === name),
-      waiting: lanes.reduce((total, lane) => total + lane.waiting, 0),
+      waiting,
       oldestDueMs: Math.max(0, ...lanes.map((lane) => readAt - (lane.oldest_due ?? Infinity))),
       callsPerSecond: sumCounters(rates, `call/${name}`),
       calls,

@@ -7,7 +7,7 @@
   import PageHeader from "../ui/PageHeader.svelte";
   import Skeleton from "../ui/Skeleton.svelte";
   import { canOpen, type Route } from "./routes";
-  import { session } from "./session.svelte";
+  import { missingRole, roleLabel, session } from "./session.svelte";
 
   let { route }: { route: Route } = $props();
 </script>
@@ -34,6 +34,7 @@
 {:else}
   <PageHeader />
   <EmptyState icon={Lock} title="You do not have access to this page">
-    Your role is {session.user?.role}. An admin can change it.
+    It needs the role {missingRole(route.permission)}, and yours is {roleLabel(session.user?.role ?? "")}. An admin can
+    change it.
   </EmptyState>
 {/if}

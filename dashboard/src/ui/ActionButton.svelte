@@ -1,7 +1,7 @@
-<!-- A button that opens the confirmation dialog. Users without `permission` do not see it. -->
+<!-- A button that opens the confirmation dialog. -->
 <script lang="ts">
   import type { ComponentProps } from "svelte";
-  import { can, type Permission } from "../shell/session.svelte";
+  import type { Permission } from "../shell/session.svelte";
   import Button from "./Button.svelte";
   import { confirmAction, type Action } from "./confirm.svelte";
 
@@ -12,13 +12,12 @@
   let { permission = "operate", variant, size, icon, ...action }: Props = $props();
 </script>
 
-{#if can(permission)}
-  <Button
-    variant={variant ?? (action.danger ? "danger" : "secondary")}
-    {size}
-    {icon}
-    onclick={() => confirmAction(action)}
-  >
-    {action.label}
-  </Button>
-{/if}
+<Button
+  variant={variant ?? (action.danger ? "danger" : "secondary")}
+  {size}
+  {icon}
+  {permission}
+  onclick={() => confirmAction(action)}
+>
+  {action.label}
+</Button>

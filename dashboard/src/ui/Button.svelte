@@ -1,7 +1,9 @@
 <!-- A button, or with `href` a link that looks like one. Without children it needs an `aria-label`. -->
 <script lang="ts">
   import LoaderCircle from "@lucide/svelte/icons/loader-circle";
+  import Lock from "@lucide/svelte/icons/lock";
   import type { HTMLButtonAttributes } from "svelte/elements";
+  import { missingRole, type Permission } from "../shell/session.svelte";
   import type { Icon } from "./types";
 
   interface Props extends HTMLButtonAttributes {
@@ -10,21 +12,38 @@
     icon?: Icon;
     href?: string;
     busy?: boolean;
+    /** A user without it sees the button disabled, with the role that has it. */
+    permission?: Permission;
   }
 
-  let { variant = "secondary", size = "md", icon, href, busy, disabled, children, ...rest }: Props = $props();
-  const Leading = $derived(busy ? LoaderCircle : icon);
-  const attributes = $derived(href ? { href } : { type: rest.type ?? "button", disabled: disabled || busy });
+  let {
+    variant = "secondary",
+    size = "md",
+    icon,
+    href,
+    busy,
+    permission,
+    disabled,
+    children,
+    ...rest
+  }: Props = $props();
+  const role = $derived(missingRole(permission));
+  const Leading = $derived(role ? Lock : busy ? LoaderCircle : icon);
+  const isLink = $derived(!!href && !role);
+  const attributes = $derived(
+    isLink ? { href } : { type: rest.type ?? "button", disabled: disabled || busy || !!role },
+  );
 </script>
 
 <svelte:element
-  this={href ? "a" : "button"}
+  this={isLink ? "a" : "button"}
   {...rest}
   {...attributes}
-  class={["button", variant, size, { busy, square: !children }, rest.class]}
+  class={["button", role ? "locked" : variant, size, { busy, square: !children }, rest.class]}
 >
   {#if Leading}<Leading size={size === "sm" ? 14 : 15} />{/if}
   {@render children?.()}
+  {#if role && children}<span class="role">{role} role</span>{/if}
 </svelte:element>
 
 <style>
@@ -53,6 +72,19 @@
     &:disabled {
       opacity: 0.5;
       pointer-events: none;
+    }
+  }
+  .locked:disabled {
+    border-style: dashed;
+    box-shadow: none;
+    color: var(--muted);
+    opacity: 1;
+  }
+  .role {
+    font-size: 11px;
+    font-weight: 400;
+    &::before {
+      content: "· ";
     }
   }
   .sm {

@@ -4,6 +4,7 @@
   import Ellipsis from "@lucide/svelte/icons/ellipsis";
   import { DropdownMenu } from "bits-ui";
   import type { Snippet } from "svelte";
+  import { missingRole } from "../shell/session.svelte";
   import Button from "./Button.svelte";
   import type { MenuEntry } from "./types";
 
@@ -40,16 +41,18 @@
         {#each entries as entry, index (index)}
           {#if entry === "separator"}<DropdownMenu.Separator class="menu-separator" />
           {:else}
-            <DropdownMenu.Item onSelect={entry.onselect} textValue={entry.label}>
+            {const role = $derived(missingRole(entry.permission))}
+            <DropdownMenu.Item onSelect={entry.onselect} textValue={entry.label} disabled={!!role}>
               {#snippet child({ props })}
                 <div
                   {...props}
                   {...entry.checked !== undefined && { role: "menuitemradio", "aria-checked": entry.checked }}
                   class="popover-item"
-                  data-tone={entry.danger ? "danger" : undefined}
+                  data-tone={entry.danger && !role ? "danger" : undefined}
                 >
                   {#if entry.icon}<entry.icon size={15} />{/if}
                   <span class="truncate">{entry.label}</span>
+                  {#if role}<small>{role} role</small>{/if}
                   {#if entry.checked}<Check size={14} />{/if}
                 </div>
               {/snippet}

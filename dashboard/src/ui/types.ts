@@ -1,5 +1,6 @@
 // Types that several components share.
 import type { Component } from "svelte";
+import type { Permission } from "../shell/session.svelte";
 import { capitalize } from "./format";
 
 export type Tone = "success" | "warning" | "danger" | "info" | "neutral";
@@ -23,10 +24,12 @@ export interface MenuItem {
   danger?: boolean;
   /** Makes the item one of a set of choices. */
   checked?: boolean;
+  /** A user without it sees the item disabled, with the role that has it. */
+  permission?: Permission;
   onselect: () => void;
 }
 
-/** Falsy entries are left out, so that a list can say `can("operate") && { … }`. */
+/** Falsy entries are left out, so that a list can say `isPaused && { … }`. */
 export type MenuEntry = MenuItem | "separator" | false | null | undefined;
 
 export interface Column {

@@ -20,6 +20,9 @@
 
   const BACKLOG_AFTER_MS = 5000;
 
+  const deferral = $derived(delivery.timeline?.findLast(({ deferred_for }) => deferred_for)?.deferred_for ?? "");
+  const isHeldByProvider = $derived(delivery.state === "deferred" && ["breaker", "sender"].includes(deferral));
+
   function describeRule({ rule, name, opens }: BlockingRule): Reason {
     const descriptions: Record<string, [string, string?]> = {
       restore: ["A hold after a restore: it may have been sent before", "nodes"],
@@ -41,10 +44,12 @@
   function describeProvider(): Reason[] {
     const provider = providerStatuses(live.snapshot).find(({ name }) => name === delivery.provider);
     if (!provider) return [];
-    const { name, circuit, oldestDueMs, rateLimit } = provider;
+    const { name, circuit, isFailing, oldestDueMs, rateLimit } = provider;
     const reasons: Reason[] = [];
     if (circuit && !circuit.service) {
       reasons.push({ text: `${name} is stopped: ${circuit.hint}`, screen: "providers", ends: "When it is fixed" });
+    } else if (isFailing || isHeldByProvider) {
+      reasons.push({ text: `${name} has to work again`, screen: "providers", ends: "When it accepts a call" });
     }
     if (oldestDueMs > BACKLOG_AFTER_MS) {
       const text = `The provider's backlog${rateLimit ? `, which is sent at ${formatNumber(rateLimit)} a second` : ""}`;

@@ -1,0 +1,62 @@
+// The dialog that switches a provider's messages to another provider.
+import { readBacklog, type Backlog } from "../api/backlog";
+import { request, toApiError } from "../api/client";
+import { confirmAction, type ActionField } from "../ui/confirm.svelte";
+import { formatNumber, plural } from "../ui/format";
+import { toast } from "../ui/toast.svelte";
+import type { ProviderStatus } from "./status";
+
+/** Returns nothing if there is no other provider, or nothing is left to divert. */
+export function divertLabel({ override, standIns, backups, waiting }: ProviderStatus): string | undefined {
+  const targets = standIns.length ? standIns : backups;
+  if (!targets.length) return undefined;
+  if (override.diverted) return waiting && !override.diverts_unconfirmed ? "Move the waiting messages" : undefined;
+  return targets.length > 1 ? "Switch provider" : `Switch to ${targets.join()}`;
+}
+
+function describeBacklog(name: string, { diversion, is_sample, counted }: Backlog): string {
+  const { moving, unconfirmed, staying } = diversion;
+  if (!counted) return "No message is waiting.";
+  const sentences = [
+    is_sample && `Of the first ${formatNumber(counted)}:`,
+    `${plural(moving, "waiting message moves", "waiting messages move")}.`,
+    unconfirmed && `${plural(unconfirmed, "stays", "stay")} with ${name} because an earlier call may have arrived.`,
+    staying && `${plural(staying, "message", "messages")} must never be sent twice, and cannot move.`,
+  ];
+  return sentences.filter(Boolean).join(" ");
+}
+
+function fieldsFor({ standIns, backups }: ProviderStatus, { diversion }: Backlog): ActionField[] {
+  const fields: ActionField[] = [];
+  if (standIns.length ? backups.length > 0 : backups.length > 1) {
+    const usual = standIns.length ? [{ value: "", label: standIns.join(" or ") }] : [];
+    const options = [...usual, ...backups.map((value) => ({ value, label: [...standIns, value].join(" or ") }))];
+    fields.push({ name: "to", label: "Send through", options, value: options[0]?.value });
+  }
+  if (diversion.unconfirmed) {
+    const messages = plural(diversion.unconfirmed, "message");
+    const label = `Also move the ${messages} that may have arrived. Some people may get one twice.`;
+    fields.push({ name: "unconfirmed", label, type: "checkbox" });
+  }
+  return fields;
+}
+
+export async function confirmDivert(provider: ProviderStatus): Promise<void> {
+  const { name, standIns, backups, isPaused } = provider;
+  const backlog = await readBacklog(name).catch((error: unknown) => toast(toApiError(error).message, "danger"));
+  if (!backlog) return;
+  const targets = (standIns.length ? standIns : backups).join(" or ");
+  const pausedNote = isPaused ? " Nothing moves while it is paused: divert, then resume it." : "";
+  confirmAction({
+    label: "Divert",
+    title: `Divert ${name}`,
+    description: `New messages go through ${targets} until you stop diverting.${pausedNote}`,
+    impact: () => Promise.resolve(describeBacklog(name, backlog)),
+    fields: fieldsFor(provider, backlog),
+    async run(confirmation, { to = standIns.length ? undefined : backups[0], unconfirmed }) {
+      const body = { what: "divert", to, unconfirmed: !!unconfirmed };
+      await request("POST", `/admin/api/providers/${name}`, { ...confirmation, body });
+      return `${name} is diverted. Waiting messages move within seconds.`;
+    },
+  });
+}
