@@ -3,7 +3,6 @@
   import Tags from "@lucide/svelte/icons/tags";
   import { deleteCategory, type Category } from "../api/categories";
   import { pagesOf } from "../api/client";
-  import { can } from "../shell/session.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import Button from "../ui/Button.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
@@ -22,7 +21,7 @@
   description="What people can turn on and off, such as mentions. Each class is also a category of its own name."
 >
   {#snippet actions()}
-    {#if can("edit")}<Button variant="primary" icon={Plus} onclick={() => (dialog = {})}>New category</Button>{/if}
+    <Button permission="edit" variant="primary" icon={Plus} onclick={() => (dialog = {})}>New category</Button>
   {/snippet}
 </PageHeader>
 <PagedTable
@@ -50,7 +49,7 @@
     </td>
     <td>
       <div class="row">
-        {#if can("edit")}<Button size="sm" onclick={() => (dialog = { stored: category })}>Edit</Button>{/if}
+        <Button permission="edit" size="sm" onclick={() => (dialog = { stored: category })}>Edit</Button>
         <ActionButton
           label="Delete"
           title="Delete the category {name}?"

@@ -3,7 +3,6 @@
   import Play from "@lucide/svelte/icons/play";
   import { liftPause, listPauses, type ActivePause } from "../api/pauses";
   import { router } from "../shell/router.svelte";
-  import { can } from "../shell/session.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import { plural } from "../ui/format";
   import Load from "../ui/Load.svelte";
@@ -63,10 +62,10 @@
             <Menu
               label="More actions for {label}"
               items={[
-                can("operate") &&
-                  canCancel(what) &&
+                canCancel(what) &&
                   pause.tenant === router.tenant && {
                     label: "Cancel held messages",
+                    permission: "operate",
                     icon: Ban,
                     danger: true,
                     onselect: () => onstop({ what, name, label, forced, isPaused: true }),

@@ -3,7 +3,6 @@
   import CirclePause from "@lucide/svelte/icons/circle-pause";
   import { live } from "../shell/live.svelte";
   import { router } from "../shell/router.svelte";
-  import { can } from "../shell/session.svelte";
   import Badge from "../ui/Badge.svelte";
   import Button from "../ui/Button.svelte";
   import Card from "../ui/Card.svelte";
@@ -32,9 +31,7 @@
   description="Hold or cancel messages that should not go out. Login codes and security alerts continue unless you include them."
 >
   {#snippet actions()}
-    {#if can("operate")}<Button variant="primary" icon={CirclePause} onclick={() => (dialog = {})}>
-        New pause
-      </Button>{/if}
+    <Button permission="operate" variant="primary" icon={CirclePause} onclick={() => (dialog = {})}>New pause</Button>
   {/snippet}
 </PageHeader>
 <Card title="Active pauses" plain><ActivePauses onstop={(target) => (dialog = { target })} /></Card>
@@ -73,9 +70,14 @@
             {#if isPaused(source)}<Badge tone="warning">Paused</Badge>{/if}
           </td>
           <td>
-            {#if can("operate")}
-              <Button size="sm" aria-label="Stop {label}" onclick={() => (dialog = { target: source })}>Stop…</Button>
-            {/if}
+            <Button
+              permission="operate"
+              size="sm"
+              aria-label="Stop {label}"
+              onclick={() => (dialog = { target: source })}
+            >
+              Stop…
+            </Button>
           </td>
         {/snippet}
       </Table>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Rocket from "@lucide/svelte/icons/rocket";
   import { router } from "../shell/router.svelte";
-  import { can, session } from "../shell/session.svelte";
+  import { session } from "../shell/session.svelte";
   import Button from "../ui/Button.svelte";
   import PromoteDialog from "./PromoteDialog.svelte";
 
@@ -16,5 +16,5 @@
   );
 </script>
 
-{#if can("edit") && targets.length}<Button icon={Rocket} onclick={() => (isOpen = true)}>Promote</Button>{/if}
+{#if targets.length}<Button permission="edit" icon={Rocket} onclick={() => (isOpen = true)}>Promote</Button>{/if}
 {#if isOpen}<PromoteDialog {workflow} {targets} onclose={() => (isOpen = false)} />{/if}

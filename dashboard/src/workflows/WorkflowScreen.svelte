@@ -49,11 +49,11 @@
           {name}
           events={awaitedEvents(workflow.definition)}
         />{/if}
-      {#if hasOpenRuns && can("operate")}
-        <Button onclick={() => confirmAction(cancelRunsAction(name))}>Cancel runs</Button>
+      {#if hasOpenRuns}
+        <Button permission="operate" onclick={() => confirmAction(cancelRunsAction(name))}>Cancel runs</Button>
       {/if}
       {#if workflow?.updated_at}<PromoteButton workflow={name} />{/if}
-      {#if can("edit")}<Button variant="primary" href={link("edit-workflow", name)}>Edit</Button>{/if}
+      <Button permission="edit" variant="primary" href={link("edit-workflow", name)}>Edit</Button>
     {/snippet}
   </PageHeader>
   <Tabs

@@ -44,23 +44,16 @@
   const isCode = $derived(notification.class === "code");
   const isFinished = $derived(delivery.ended || status === "accepted");
 
+  const contentPermission = $derived.by((): Permission => {
+    if (diagnostics.own_test && can("open_own_tests")) return "open_own_tests";
+    return notification.class === "security" ? "operate" : "reveal";
+  });
+
   async function showContent(confirmation: Confirmation) {
     message = await request<RenderedMessage>("POST", `/admin/api/messages/${delivery.id}`, confirmation);
     return "";
   }
 </script>
-
-{#snippet contentButton(permission: Permission)}
-  <ActionButton
-    {permission}
-    label="Show content"
-    description="This shows the whole message and its unmasked address."
-    suggestedReason={diagnostics.own_test ? "my own test" : undefined}
-    size="sm"
-    icon={Eye}
-    run={showContent}
-  />
-{/snippet}
 
 <Card title="{channelLabel(channel)} to {address}" description="Provider: {delivery.provider}">
   {#snippet actions()}<StatusBadge state={shownState(delivery)} />{/snippet}
@@ -69,34 +62,43 @@
       <li class={{ reached: evidence === "yes" }}>{stage}: <b>{evidence}</b></li>
     {/each}
   </ul>
+  {#if message}<MessageView {message} />
+  {:else if summary?.hidden === "purged"}<small>The content is no longer stored.</small>
+  {:else if !isCode}
+    <div class="row">
+      <ActionButton
+        permission={contentPermission}
+        label="Show content"
+        description="This shows the whole message and its unmasked address."
+        suggestedReason={diagnostics.own_test ? "my own test" : undefined}
+        size="sm"
+        icon={Eye}
+        run={showContent}
+      />
+      {#if can("help") && !can("reveal")}<small>
+          An admin can allow this for your role under Settings, Users.
+        </small>{/if}
+    </div>
+  {/if}
   {#if isWaiting(delivery)}<WaitReasons {delivery} rules={own?.waits ?? []} />{/if}
   <Timeline entries={entriesOf(notification, delivery, diagnostics)} {names} />
   {#if notification.repeats > diagnostics.repeats.length}
     <small>Only the latest {diagnostics.repeats.length} of {notification.repeats} duplicate requests are shown.</small>
   {/if}
   {#if delivery.timeline_left_out}<small>{delivery.timeline_left_out} entries in the middle were not kept.</small>{/if}
-  {#if can("help")}
-    <div class="row">
-      {#if ["unknown", "parked"].includes(status)}
-        <ActionButton {...resolve(delivery)} permission="help" size="sm" variant="primary" />
+  <div class="row">
+    {#if ["unknown", "parked"].includes(status)}
+      <ActionButton {...resolve(delivery)} permission="help" size="sm" variant="primary" />
+    {/if}
+    {#if isCode}<small>One-time codes are never shown or sent again from here.</small>
+    {:else}
+      {#if ["failed", "parked"].includes(status)}
+        <ActionButton {...redrive(delivery)} permission="help" size="sm" icon={RotateCw} />
       {/if}
-      {#if isCode}<small>One-time codes are never shown or sent again from here.</small>
-      {:else}
-        {#if ["failed", "parked"].includes(status)}
-          <ActionButton {...redrive(delivery)} permission="help" size="sm" icon={RotateCw} />
-        {/if}
-        {#if isFinished}<ActionButton {...sendAgain(delivery)} permission="help" size="sm" icon={Send} />{/if}
-        {#if summary?.hidden === "purged"}<small>The content is no longer stored.</small>
-        {:else if !message}
-          {@render contentButton("operate")}
-        {/if}
-        {#if !isFinished}<small>It is already in flight, so it cannot be sent again.</small>{/if}
-      {/if}
-    </div>
-  {:else if can("open_own_tests") && diagnostics.own_test && !isCode && !message}
-    <div class="row">{@render contentButton("open_own_tests")}</div>
-  {/if}
-  {#if message}<MessageView {message} />{/if}
+      {#if isFinished}<ActionButton {...sendAgain(delivery)} permission="help" size="sm" icon={Send} />{/if}
+      {#if status === "sending"}<small>It is being sent now, so it cannot be sent again.</small>{/if}
+    {/if}
+  </div>
   <Disclosure label="Technical details"><TechnicalDetails {delivery} leaseMs={own?.lease_ms ?? 0} /></Disclosure>
 </Card>
 

@@ -4,7 +4,6 @@
   import { isWaiting, type Names, type Notification } from "../../api/notifications";
   import StopDialog from "../../pauses/StopDialog.svelte";
   import { link, linkWithQuery } from "../../shell/router.svelte";
-  import { can } from "../../shell/session.svelte";
   import ActionButton from "../../ui/ActionButton.svelte";
   import Button from "../../ui/Button.svelte";
   import Card from "../../ui/Card.svelte";
@@ -17,7 +16,7 @@
   let isStopping = $state(false);
 
   const { template, workflow, group, asked_by, brand, category } = $derived(notification);
-  const canCancel = $derived(can("help") && (isWaiting(notification) || notification.state === "sending"));
+  const canCancel = $derived(isWaiting(notification) || notification.state === "sending");
 </script>
 
 {#snippet fact(label: string, text?: string, href?: string)}
@@ -65,11 +64,13 @@
       {@render fact("Metadata", `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`)}
     {/each}
   </dl>
-  {#if canCancel || (group && can("operate"))}
+  {#if canCancel || group}
     <div class="row">
       {#if canCancel}<ActionButton {...cancel(notification)} permission="help" size="sm" />{/if}
-      {#if group && can("operate")}
-        <Button size="sm" icon={CirclePause} onclick={() => (isStopping = true)}>Stop this group</Button>
+      {#if group}
+        <Button permission="operate" size="sm" icon={CirclePause} onclick={() => (isStopping = true)}>
+          Stop this group
+        </Button>
       {/if}
     </div>
   {/if}

@@ -108,7 +108,7 @@
   >
     {#snippet row(row)}
       <td>
-        {#if (can("operate") || (can("open_own_tests") && row.own_test)) && !row.code}<button onclick={() => open(row)}>
+        {#if (can("reveal") || (can("open_own_tests") && row.own_test)) && !row.code}<button onclick={() => open(row)}>
             {row.to}
           </button>
         {:else}<a href={withQuery({ open: row.notification })}>{row.to}</a>{/if}
@@ -132,7 +132,7 @@
   </Table>
   {#if rows.length}
     <small>
-      {can("operate")
+      {can("reveal")
         ? "Viewing subjects and messages is recorded in the audit log."
         : can("open_own_tests")
           ? "Your role can open only your own tests."

@@ -4,7 +4,6 @@
   import { DEFAULT_BRAND, readBrand, type Brand } from "../../api/brands";
   import { pagesOf } from "../../api/client";
   import { link, navigate, router } from "../../shell/router.svelte";
-  import { can } from "../../shell/session.svelte";
   import Badge from "../../ui/Badge.svelte";
   import Button from "../../ui/Button.svelte";
   import { confirmAction } from "../../ui/confirm.svelte";
@@ -42,7 +41,7 @@
 
 <PageHeader description="The names, logos, colours and senders under which {router.owner} sends.">
   {#snippet actions()}
-    {#if can("edit")}<Button variant="primary" icon={Plus} onclick={create}>New brand</Button>{/if}
+    <Button permission="edit" variant="primary" icon={Plus} onclick={create}>New brand</Button>
   {/snippet}
 </PageHeader>
 <PagedTable

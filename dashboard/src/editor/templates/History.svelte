@@ -49,10 +49,12 @@
         <td>
           <div class="row">
             {#if !isLive}<Button size="sm" onclick={() => attempt(() => compare(version))}>Compare</Button>{/if}
-            {#if can("edit") && isLive}
-              <Button size="sm" onclick={() => confirmUnpublish(draft)}>Unpublish</Button>
-            {:else if can("edit")}
-              <Button size="sm" onclick={() => attempt(() => confirmPublish(draft, version, label))}>{label}</Button>
+            {#if isLive}
+              <Button permission="edit" size="sm" onclick={() => confirmUnpublish(draft)}>Unpublish</Button>
+            {:else}
+              <Button permission="edit" size="sm" onclick={() => attempt(() => confirmPublish(draft, version, label))}>
+                {label}
+              </Button>
             {/if}
           </div>
         </td>
@@ -62,7 +64,7 @@
       {const version = $derived(compared)}
       <div class="row spread" {@attach (element) => version && element.scrollIntoView({ block: "nearest" })}>
         <h2>From the live version to {shortVersion(version.version)}</h2>
-        {#if can("edit")}<Button onclick={() => onopen(version)}>Edit this version</Button>{/if}
+        <Button permission="edit" onclick={() => onopen(version)}>Edit this version</Button>
       </div>
       <Diff before={draft.live?.files ?? {}} after={version.files} empty="It has the same files as the live version." />
     {/if}

@@ -148,6 +148,7 @@
       <Button variant="primary" disabled={!canSave || !draft.differsFromLive} onclick={() => attempt(publish)}>
         Publish
       </Button>
+    {:else}<Button permission="edit">Publish</Button>
     {/if}
   {/snippet}
 </PageHeader>

@@ -4,7 +4,6 @@
   import type { TemplateSummary } from "../../api/templates";
   import PromoteButton from "../../promote/PromoteButton.svelte";
   import { link, router } from "../../shell/router.svelte";
-  import { can } from "../../shell/session.svelte";
   import Badge from "../../ui/Badge.svelte";
   import Button from "../../ui/Button.svelte";
   import { capitalize } from "../../ui/format";
@@ -19,7 +18,7 @@
 <PageHeader description="The templates of {router.owner}. A published version is live within 2 seconds.">
   {#snippet actions()}
     <PromoteButton />
-    {#if can("edit")}<Button variant="primary" icon={Plus} onclick={() => createTemplate()}>New template</Button>{/if}
+    <Button permission="edit" variant="primary" icon={Plus} onclick={() => createTemplate()}>New template</Button>
   {/snippet}
 </PageHeader>
 <PagedTable
