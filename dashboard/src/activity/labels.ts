@@ -10,7 +10,7 @@ export function recipientLabels(notification: Notification, summary?: ContentSum
   // An inbox's address is the recipient's id again, and a masked device token is only its last characters.
   const delivery = deliveries.find(({ channel }) => channel !== "inbox" || !recipient);
   const masked = delivery?.address.replace(/^…/, "Device …");
-  const labels = summary?.to ? [summary.name, summary.to, recipient] : [recipient, masked];
+  const labels = summary?.to ? [summary.name, summary.to, recipient] : [summary?.name, recipient, masked];
   const [first = "No address", second] = new Set(labels.filter((label): label is string => !!label));
   return [first, second];
 }

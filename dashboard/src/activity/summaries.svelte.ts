@@ -1,4 +1,4 @@
-// Unmasked recipients and subjects, for the roles that may see them. They are kept only while they are on the screen.
+// Names, addresses and subjects, for the roles that may see them. They are kept only while they are on the screen.
 import { MAX_IDS_PER_REQUEST, readSummaries, type ContentSummary } from "../api/notifications";
 import { can } from "../shell/session.svelte";
 import { Resource } from "../ui/resource.svelte";
@@ -19,5 +19,5 @@ async function complete(ids: string[], known: Summaries): Promise<Summaries> {
 /** Call it while a component initialises. */
 export function summariesOf(ids: () => string[]): Resource<Summaries> {
   let known: Summaries = {};
-  return new Resource(async () => (known = can("operate") ? await complete(ids(), known) : {}));
+  return new Resource(async () => (known = can("help") ? await complete(ids(), known) : {}));
 }

@@ -153,7 +153,7 @@ export const readDiagnostics = (id: string) => get<Diagnostics>(`/admin/api/noti
 
 export const findSameContent = (id: string) => get<SameContent>(`/admin/api/notifications/${id}/same-content`);
 
-/** The server writes an audit entry for this. It leaves out the ids that it did not reach in time. */
+/** The support role gets only names. More is audited. The server leaves out the ids that it did not reach in time. */
 export const readSummaries = async (ids: string[]) =>
   (await request<{ data: Record<string, ContentSummary> }>("POST", "/admin/api/activity/content", { body: { ids } }))
     .data;

@@ -1,11 +1,15 @@
 // Recipients and suppressions. A recipient's id may be an address, so it is only ever sent in a request's body.
 import { groupsWhere } from "../ui/channels";
-import { request, type Page, type RequestOptions } from "./client";
+import { get, request, unlessMissing, type Page, type RequestOptions } from "./client";
 import { emptyIfInvalid } from "./notifications";
 import type { Preferences } from "./preferences";
 
 export interface RecipientRow {
   id: string;
+  /** Stands for the id in a link to their page. A node before version 0.7 leaves it out. */
+  link?: string;
+  /** In a topic's subscribers. */
+  muted?: boolean;
   /** False if the recipient is known only from notifications. */
   stored: boolean;
   name: string | null;
@@ -76,6 +80,7 @@ export interface Block {
 }
 
 export interface Recipient {
+  link?: string;
   stored: Profile | null;
   /** A node before version 0.7 leaves it out. */
   block?: Block | { blocked: false };
@@ -111,6 +116,10 @@ export const stopEmail = (body: EmailTarget, options: RequestOptions) =>
 export const listRecipients = (body: { query: string; cursor?: string; reveal: boolean }) =>
   request<Page<RecipientRow>>("POST", "/admin/api/recipients", { body });
 
+/** Finds nobody once the person has been erased. */
+export const resolveLink = async (link: string) =>
+  (await unlessMissing(get<{ id: string }>(`/admin/api/recipient-links/${link}`)))?.id;
+
 /** With `brand`, the preferences are those in that workspace. */
 export const readRecipient = (recipient: string, brand?: string) =>
   request<Recipient>("POST", "/admin/api/recipient", { body: { recipient, brand } });
@@ -123,6 +132,7 @@ export const unblockRecipient = (recipient: string, options: RequestOptions) =>
 
 /** Finds none if `text` is neither an email address nor a phone number. */
 export async function findSuppressions(text: string): Promise<Suppression[]> {
+  if (!/.@.+\.|^\+[\d\s().-]+$/.test(text)) return [];
   const channels = text.includes("@") ? ["email"] : groupsWhere(({ usesPhone }) => usesPhone);
   const check = (channel: string) =>
     emptyIfInvalid(request<Page<Suppression>>("POST", "/v1/suppressions/check", { body: { channel, address: text } }));

@@ -31,6 +31,7 @@
       <ActionButton
         label="Show addresses"
         description="This shows the recipient's unmasked email address and phone number."
+        permission="reveal"
         size="sm"
         icon={Eye}
         run={unmask}

@@ -23,8 +23,8 @@
   {#if id}<RecipientDetail {id} />
   {:else}
     <PageHeader title="Recipient" {back} />
-    <EmptyState icon={UserSearch} title="This link has expired">
-      Links never contain a recipient's id, because it may be an address. Search for the recipient again.
+    <EmptyState icon={UserSearch} title="This link leads to nobody">
+      The person may have been erased, or the link may be incomplete or out of date. Search for the recipient again.
       {#snippet actions()}<Button href={back.href}>Search recipients</Button>{/snippet}
     </EmptyState>
   {/if}

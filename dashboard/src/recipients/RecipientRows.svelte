@@ -3,10 +3,11 @@
   import type { Snippet } from "svelte";
   import type { RecipientRow } from "../api/recipients";
   import Avatar from "../ui/Avatar.svelte";
+  import Badge from "../ui/Badge.svelte";
   import Table from "../ui/Table.svelte";
-  import { openRecipient } from "./handles";
+  import { recipientHref } from "./handles";
 
-  let { rows, empty }: { rows: RecipientRow[]; empty?: Snippet } = $props();
+  let { rows, empty }: { rows: RecipientRow[]; empty?: string | Snippet } = $props();
 </script>
 
 <Table
@@ -23,12 +24,13 @@
     { label: "Time zone", phone: "hidden" },
   ]}
 >
-  {#snippet row({ id, stored, name, email, phone, locale, time_zone })}
+  {#snippet row({ id, link, muted, stored, name, email, phone, locale, time_zone })}
     <td>
       <div class="person">
         <Avatar name={name ?? email ?? id} />
         <div>
-          <button onclick={() => openRecipient(id)}>{name ?? id}</button>
+          <a href={recipientHref({ id, link })}>{name ?? id}</a>
+          {#if muted}<Badge tone="warning">Muted</Badge>{/if}
           {#if name || !stored}<small>{stored ? id : "Known only from notifications"}</small>{/if}
         </div>
       </div>
@@ -47,8 +49,7 @@
     gap: 10px;
     overflow-wrap: anywhere;
   }
-  button {
+  a {
     font-weight: 500;
-    text-align: start;
   }
 </style>

@@ -10,7 +10,7 @@
   import ErrorState from "../ui/ErrorState.svelte";
   import { Resource } from "../ui/resource.svelte";
   import Skeleton from "../ui/Skeleton.svelte";
-  import { openRecipient } from "./handles";
+  import { recipientHref } from "./handles";
   import RecipientRows from "./RecipientRows.svelte";
 
   let { query }: { query: string } = $props();
@@ -37,13 +37,14 @@
     {#snippet empty()}
       {#if query}
         <EmptyState icon={SearchX} title={next ? "No matches so far" : `No recipient matches “${query}”`}>
+          {#if !reveal}Your role finds an address or a phone number only if you enter all of it.{/if}
           Someone who is not stored can still have preferences, topics or workflow runs under this id.
-          {#snippet actions()}<Button onclick={() => openRecipient(query)}>Open as a recipient id</Button>{/snippet}
+          {#snippet actions()}<Button href={recipientHref({ id: query })}>Open as a recipient id</Button>{/snippet}
         </EmptyState>
       {:else}
         <EmptyState icon={Users} title="No stored recipients">
-          Store one with <code>{"PUT /v1/recipients/{id}"}</code>, or search for an id or an address that a notification
-          was sent to.
+          Add or import them here, store one with <code>{"PUT /v1/recipients/{id}"}</code>, or search for an id or an
+          address that a notification was sent to.
         </EmptyState>
       {/if}
     {/snippet}

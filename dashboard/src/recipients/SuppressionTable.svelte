@@ -65,7 +65,10 @@
       permission="help"
       size="sm"
       description="Messages are sent to {address} again. Remove a STOP, a complaint or an unsubscribe only if the person has asked for it."
-      run={(confirmation) => request("DELETE", `/v1/suppressions/${id}`, confirmation)}
+      run={async (confirmation) => {
+        await request("DELETE", `/v1/suppressions/${id}`, confirmation);
+        return `Messages are sent to ${address} again. To resend one that was suppressed, open it and choose “Send again”.`;
+      }}
     />
   </td>
 {/snippet}

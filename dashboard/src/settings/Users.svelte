@@ -26,6 +26,7 @@
     type UserSummary,
   } from "./actions";
   import { createdInvitation } from "./created-invitation.svelte";
+  import SupportAccess from "./SupportAccess.svelte";
 
   const forgetLink = () => (createdInvitation.value = undefined);
   onDestroy(forgetLink);
@@ -85,3 +86,4 @@
     </Table>
   {/snippet}
 </Load>
+<SupportAccess />

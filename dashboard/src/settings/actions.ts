@@ -15,7 +15,7 @@ export interface UserSummary {
 
 export const ROLE_DESCRIPTIONS: Record<Role, string> = {
   viewer: "Sees figures and masked records.",
-  support: "Also finds and helps individual recipients. Cannot read messages.",
+  support: "Also finds and helps individual recipients. Reads messages only if an admin allows it.",
   editor: "Sees what a viewer sees, and edits templates and brands.",
   manager: "Edits as an editor does, sends broadcasts, and opens their own tests.",
   operator: "Helps recipients, pauses, redrives, and can read messages.",

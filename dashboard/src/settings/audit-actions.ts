@@ -149,6 +149,7 @@ const WORDINGS = new Map<string, Wording>([
   ["POST /v1/sources/*/pause", ["pause", "Paused", "event source $1"]],
   ["POST /v1/sources/*/resume", ["resume", "Resumed", "event source $1"]],
   ["POST /admin/api/users", ["change", "Changed", changedUser]],
+  ["POST /admin/api/support-access", ["change", "Changed", "what support may do"]],
   ["POST /admin/api/invitations", ["invite", "Invited", changedUser]],
   ["POST /v1/keys", ["create", "Created", (field) => `API key ${field("name")}`]],
   ["DELETE /v1/keys/*", ["revoke", "Revoked", "API key $1"]],
