@@ -18,6 +18,12 @@
   import NotificationTable from "./NotificationTable.svelte";
   import PeopleFound from "./PeopleFound.svelte";
   import SearchForm from "./SearchForm.svelte";
+
+  /** The palette leaves the focus on the page's body, far from the results. */
+  function focusFirstResult(marker: HTMLElement) {
+    const main = marker.closest("main");
+    if (!main?.contains(document.activeElement)) main?.querySelector<HTMLElement>("tbody a")?.focus();
+  }
 </script>
 
 <PageHeader />
@@ -41,6 +47,7 @@
     <Load from={() => searchFor(search.text)}>
       {#snippet children({ rows, hasMore, similar, people, suppressions, deadEvents })}
         {const hasPeople = $derived(people.rows.length + people.withRuns.length > 0)}
+        <span hidden {@attach focusFirstResult}></span>
         {#if suppressions.length}
           <Card plain title="This address is suppressed"><SuppressionTable rows={suppressions} /></Card>
         {/if}
@@ -65,6 +72,7 @@
                 Nothing in {router.owner} matches. It may belong to another tenant or environment, or be older than records
                 are kept. If it came in an event, search for the event's id, or see
                 <a href={link("queues")}>Event queues</a>.
+                {#if !can("operate")}Your role finds an address or a phone number only if you enter all of it.{/if}
               </EmptyState>{/if}
           {/snippet}
         </NotificationTable>

@@ -5,9 +5,10 @@ import { emptyIfInvalid, searchNotifications, type Filters, type Notification } 
 import { findSuppressions, listRecipients, type RecipientRow, type Suppression } from "../api/recipients";
 import { listRecipientRuns } from "../api/workflows";
 import { can } from "../shell/session.svelte";
+import { referencesWithNumber } from "./references";
 
 const TEXT_FILTERS = ["address", "recipient", "reference", "group", "event_id", "provider_ref"];
-const MAX_PEOPLE = 5;
+const MAX_PEOPLE = 10;
 
 interface Matches {
   rows: Notification[];
@@ -34,7 +35,8 @@ async function searchEveryField(text: string): Promise<Matches> {
   const [traceId] = /\b[0-9a-f]{32}\b/.exec(text.toLowerCase()) ?? [];
   const searches: Filters[] = [
     ...TEXT_FILTERS.map((name) => ({ [name]: text })),
-    { keys: [text] },
+    ...(await referencesWithNumber(text)).map((reference) => ({ reference })),
+    ...(/^[!-~]+$/.test(text) ? [{ keys: [text] }] : []),
     ...(traceId ? [{ trace_id: traceId }] : []),
   ];
   const pages = await Promise.all(searches.map((filters) => emptyIfInvalid(searchNotifications(filters))));
@@ -60,8 +62,12 @@ async function searchPeople(text: string): Promise<People> {
 /** In lower case, without an email's `+tag`, and as an international phone number. */
 function otherSpellings(text: string): string[] {
   const digits = text.replace(/\D/g, "").replace(/^00/, "");
-  const spellings = [text.toLowerCase(), text.toLowerCase().replace(/\+[^@]*@/, "@"), digits && `+${digits}`];
-  return [...new Set(spellings)].filter((spelling) => spelling && spelling !== text);
+  const spellings = [
+    text.toLowerCase(),
+    text.toLowerCase().replace(/\+[^@]*@/, "@"),
+    digits.length > 6 && `+${digits}`,
+  ];
+  return [...new Set(spellings)].filter((spelling): spelling is string => !!spelling && spelling !== text);
 }
 
 export async function searchFor(text: string): Promise<SearchResult> {

@@ -5,6 +5,7 @@
   import { tick } from "svelte";
   import { matchingCommands, type CommandGroup } from "./commands";
   import { overlays } from "./overlays.svelte";
+  import { PaletteResults } from "./palette-results.svelte";
   import { find, screenForId } from "./search.svelte";
   import { can } from "./session.svelte";
 
@@ -12,7 +13,9 @@
   let selected = $state("");
 
   const text = $derived(input.trim());
-  const groups = $derived([...matchingCommands(text), ...(text ? [searchGroup(text)] : [])]);
+  const results = new PaletteResults(() => text);
+  // Results are last, so that their arrival does not change what Enter does.
+  const groups = $derived([...matchingCommands(text), ...(text ? [searchGroup(text)] : []), ...results.groups]);
 
   function searchGroup(text: string): CommandGroup {
     const screen = screenForId(text);
