@@ -4,7 +4,7 @@ import type { Tone } from "./types";
 
 /** Any other state is neutral. What was skipped on purpose is never red. */
 const STATES_BY_TONE: [Tone, string[]][] = [
-  ["success", ["accepted", "active", "completed", "delivered", "done", "live", "running"]],
+  ["success", ["accepted", "active", "clicked", "completed", "delivered", "done", "live", "opened", "running"]],
   ["danger", ["bounced", "complained", "dead", "error", "expired", "failed"]],
   ["warning", ["canary", "parked", "paused", "quarantined", "unknown", "warning"]],
   ["info", ["deferred", "previewing", "queued", "ready", "scheduled", "sending"]],

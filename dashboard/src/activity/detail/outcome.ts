@@ -10,6 +10,8 @@ const HEADLINES = new Map([
   ["accepted", "Accepted by the provider"],
   ["in_outbox", "Not sent: it is in the outbox"],
   ["delivered", "Delivered"],
+  ["opened", "Delivered: it was opened"],
+  ["clicked", "Delivered: a link in it was clicked"],
   ["bounced", "Not delivered: it bounced"],
   ["failed", "Not delivered: sending failed"],
   ["expired", "Not sent: it expired"],
@@ -40,8 +42,8 @@ export function headlineOf(delivery: Delivery): string {
 
 /** Where to look next, if the state alone would mislead. */
 export function adviceOf(delivery: Delivery): string | undefined {
-  const { state, channel, clicked_at } = delivery;
-  if (state !== "accepted" || clicked_at || usesOutbox(delivery) || channel === "inbox") return undefined;
+  const { channel, unsubscribed_at } = delivery;
+  if (shownState(delivery) !== "accepted" || unsubscribed_at || channel === "inbox") return undefined;
   return `No receipt has confirmed delivery. If it is missing, check ${channel === "email" ? "the spam folder and " : ""}the provider's log.`;
 }
 
