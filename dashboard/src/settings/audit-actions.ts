@@ -171,6 +171,9 @@ function describeChangedKeys(text: string): string {
   return keys ? `: changed ${keys.replaceAll(",", ", ")}` : ": nothing changed";
 }
 
+/** Quoted text is left out, so that a value cannot pass for the field. */
+const isDryRun = (text: string): boolean => /\sdry_run=true(\s|$)/.test(text.replace(FIELD, ""));
+
 function readFields(text: string): Fields {
   const matches = [...text.matchAll(FIELD)];
   return (name) => matches.find((match) => match[1] === name)?.[2]?.replace(/\\(["\\])/g, "$1") ?? "";
@@ -188,6 +191,7 @@ export function describeAction(entry: string, status?: number | null): string | 
   // A denial is stored with its route, which has a placeholder instead of the id.
   const subject = segment ? text.replace("$1", () => (segment.startsWith("{") ? "" : segment)) : text;
   const keys = method === "PUT" && collection?.startsWith("/v1/settings/") ? describeChangedKeys(rest) : "";
+  if (isDryRun(rest)) return `Checked what it would do to ${attempted} ${subject}`.trim();
   // Without a status, it is not known whether the action was performed.
   return `${status && status < 300 ? done : `Tried to ${attempted}`} ${subject}`.trim() + keys;
 }
