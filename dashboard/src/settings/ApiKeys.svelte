@@ -6,6 +6,7 @@
   import { pagesOf } from "../api/client";
   import CallExample from "../calls/CallExample.svelte";
   import { keyExample } from "../calls/examples";
+  import { formatHash } from "../shell/location";
   import { session } from "../shell/session.svelte";
   import Badge from "../ui/Badge.svelte";
   import Button from "../ui/Button.svelte";
@@ -54,7 +55,7 @@
 <PagedTable
   label="API keys"
   load={pagesOf<ApiKey>("/v1/keys", { limit: 100 })}
-  columns={["Name", "Tenant", "Permissions", "Status", "Created", ACTIONS_COLUMN]}
+  columns={["Name", "Tenant", "Permissions", "Status", "Created", "Traffic", ACTIONS_COLUMN]}
   key={({ id }) => id}
 >
   {#snippet row({ id, name, tenant, environment, can, created_at, revoked_at })}
@@ -65,6 +66,14 @@
       {#if revoked_at}<Badge>Revoked</Badge>{:else}<Badge tone="success">Active</Badge>{/if}
     </td>
     <td><Time at={created_at} /></td>
+    <td>
+      <a
+        href={formatHash(`${tenant}/${environment}`, ["activity"], { asked_by: id })}
+        aria-label="View the traffic of {name || id}"
+      >
+        View
+      </a>
+    </td>
     <td>
       <Menu
         label="Actions for {name || id}"
