@@ -97,3 +97,11 @@
     <DataFields legend="Attributes" bind:rows={person.attributes} />
   </Disclosure>
 </div>
+
+<style>
+  .rule {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr) auto;
+    gap: 2px;
+  }
+</style>
