@@ -6,12 +6,12 @@ use axum::response::{IntoResponse, Response};
 use belfry_api::request::headers::accepts_gzip;
 use belfry_api::routes::Route;
 
-/// The Content Security Policy. Inline styles are allowed for emails shown in sandboxed frames, which inherit this
-/// policy. Those frames cannot contact other hosts. The hash is that of the script in `dashboard/index.html`, which
-/// applies the theme before the first paint.
+/// The Content Security Policy. Inline styles and remote images are allowed for emails shown in sandboxed frames, which
+/// inherit this policy. A frame's own policy blocks those images until the user asks for them. The hash is that of the
+/// script in `dashboard/index.html`, which applies the theme before the first paint.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; \
     script-src 'self' 'sha256-URxPIF8iILFin+9mDseRoVlJrqXvglgldpANMBaa+go='; \
-    style-src 'self' 'unsafe-inline'; img-src data:; \
+    style-src 'self' 'unsafe-inline'; img-src data: https:; \
     font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The files in this folder have a hash of their content in their name.

@@ -1,4 +1,4 @@
-<!-- A message as its recipient sees it. An email's frame runs no scripts, and the page's policy lets it fetch nothing. -->
+<!-- A message as its recipient sees it. An email's frame runs no scripts, and fetches images only on request. -->
 <script lang="ts" module>
   export interface RenderedMessage {
     kind?: string;
@@ -23,12 +23,15 @@
 <script lang="ts">
   import Callout from "./Callout.svelte";
   import Disclosure from "./Disclosure.svelte";
-  import { hasBlockedImages, withImagePlaceholders } from "./email-images";
+  import { frameSource } from "./email-images";
   import { plural } from "./format";
+  import LoadImages from "./LoadImages.svelte";
   import SlackMessage from "./SlackMessage.svelte";
   import WhatsAppMessage from "./WhatsAppMessage.svelte";
 
   let { message }: { message: RenderedMessage } = $props();
+  /** The email whose images the user has asked for. */
+  let loadedHtml = $state<string>();
 
   function bannerOf(payload: string): { title?: string; body?: string } {
     const push = JSON.parse(payload);
@@ -51,13 +54,9 @@
       {/each}
     </dl>
     {#if message.html}
-      {#if hasBlockedImages(message.html)}
-        <small>
-          The dashboard loads no images, so that viewing an email contacts no other host. It shows grey placeholders
-          where recipients see the images.
-        </small>
-      {/if}
-      <iframe sandbox="" title="Email" srcdoc={withImagePlaceholders(message.html)}></iframe>
+      {const { html } = $derived(message)}
+      <LoadImages {html} bind:isLoaded={() => loadedHtml === html, () => (loadedHtml = html)} />
+      {#key loadedHtml}<iframe sandbox="" title="Email" srcdoc={frameSource(html, loadedHtml === html)}></iframe>{/key}
       <Disclosure label="Plain text"><pre>{message.text}</pre></Disclosure>
     {:else}<pre>{message.text}</pre>{/if}
   {:else if message.kind === "whatsapp" && message.payload}<WhatsAppMessage payload={message.payload} />

@@ -1,5 +1,4 @@
-// The images of an email that is shown in a frame. The page's policy allows only data URLs, so that showing an email
-// contacts no other host and counts as no open.
+// The images of an email that is shown in a frame. Until the user loads them, showing it contacts no other host.
 
 const IMAGE_PLACEHOLDER = `data:image/svg+xml;base64,${btoa(
   '<svg xmlns="http://www.w3.org/2000/svg" width="120" height="36"><rect width="120" height="36" rx="6" fill="#dde1e7"/>' +
@@ -7,7 +6,7 @@ const IMAGE_PLACEHOLDER = `data:image/svg+xml;base64,${btoa(
 )}`;
 
 /** Replaces remote and attached images, so that they do not look broken. A relative URL is broken for recipients too. */
-export const withImagePlaceholders = (html: string): string =>
+const withImagePlaceholders = (html: string): string =>
   html.replace(/<img\s[^<>]*/gi, (tag) =>
     tag
       .replace(/\ssrcset\s*=\s*("[^"]*"|'[^']*'|\S+)/i, "")
@@ -16,3 +15,13 @@ export const withImagePlaceholders = (html: string): string =>
 
 export const hasBlockedImages = (html: string): boolean =>
   /(\s(src|background)\s*=|url\()\s*["']?(https?:|cid:|\/\/)/i.test(html);
+
+/** Belfry's own pixel would count the view as an open by the recipient. */
+const withoutOpenPixel = (html: string): string =>
+  html.replace(/(\/u\/|&#x2f;u&#x2f;)[\w-]+(\/|&#x2f;)open\b/gi, "/u/none");
+
+/** The source of the frame. Its policy comes first, and nothing in the email can loosen it. */
+export function frameSource(html: string, loadsImages: boolean): string {
+  if (loadsImages) return `<meta name="referrer" content="no-referrer">${withoutOpenPixel(html)}`;
+  return `<meta http-equiv="Content-Security-Policy" content="img-src data:">${withImagePlaceholders(html)}`;
+}

@@ -1,7 +1,8 @@
-<!-- The frame's sandbox lets nothing run, and the page's policy, which it inherits, lets it fetch nothing. -->
+<!-- The frame's sandbox lets nothing run, and it fetches images only on request. -->
 <script lang="ts">
   import type { Email } from "../../api/templates";
-  import { hasBlockedImages, withImagePlaceholders } from "../../ui/email-images";
+  import { frameSource, hasBlockedImages } from "../../ui/email-images";
+  import LoadImages from "../../ui/LoadImages.svelte";
   import Segmented from "../../ui/Segmented.svelte";
   import { formatMailbox, withColorScheme, withInlineImages } from "./messages";
 
@@ -10,9 +11,10 @@
   const WIDTHS = { Desktop: 680, Phone: 375 };
   let layout = $state<"Desktop" | "Phone" | "Text">(innerWidth < WIDTHS.Desktop ? "Phone" : "Desktop");
   let scheme = $state<"Light" | "Dark">("Light");
+  let loadsImages = $state(false);
   let availableWidth = $state(0);
   const html = $derived(withInlineImages(email));
-  const frameSource = $derived(withColorScheme(withImagePlaceholders(html), scheme.toLowerCase()));
+  const source = $derived(withColorScheme(frameSource(html, loadsImages), scheme.toLowerCase()));
   const files = $derived(email.attachments.filter((attachment) => !attachment.cid));
 </script>
 
@@ -37,11 +39,11 @@
   {const scale = $derived(Math.min(1, (availableWidth || width) / width))}
   <div class="canvas" bind:clientWidth={availableWidth}>
     <!-- A new frame for each version, because changing `srcdoc` would add to the browser's history. -->
-    {#key frameSource}
+    {#key source}
       <iframe
         sandbox=""
         title="Email preview"
-        srcdoc={frameSource}
+        srcdoc={source}
         style:width="{width}px"
         style:height="{100 / scale}%"
         style:margin-left="{-width / 2}px"
@@ -50,7 +52,7 @@
       ></iframe>
     {/key}
   </div>
-  {#if hasBlockedImages(html)}
-    <small class="note">The preview does not load images from other hosts. A test email shows them.</small>
-  {/if}
+  <div class="note" hidden={loadsImages || !hasBlockedImages(html)}>
+    <LoadImages {html} bind:isLoaded={loadsImages} />
+  </div>
 {:else}<pre class="plain">{email.text}</pre>{/if}

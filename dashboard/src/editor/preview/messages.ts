@@ -17,7 +17,7 @@ export function tabForFile(path: string, channels: string[]): string | undefined
 
 export const formatMailbox = ({ name, email }: Mailbox): string => (name ? `${name} <${email}>` : email);
 
-/** Returns the HTML with its inline images as data URLs, the only images that the page's policy allows. */
+/** Returns the HTML with its inline images as data URLs. */
 export function withInlineImages({ html = "", attachments }: Email): string {
   return html.replace(/cid:([^\s"'<>)]+)/g, (reference, cid: string) => {
     const image = attachments.find((attachment) => attachment.cid === cid);
