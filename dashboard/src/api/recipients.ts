@@ -124,6 +124,9 @@ export const resolveLink = async (link: string) =>
 export const readRecipient = (recipient: string, brand?: string) =>
   request<Recipient>("POST", "/admin/api/recipient", { body: { recipient, brand } });
 
+export const saveProfile = (body: { recipient: string; is_new: boolean; profile: object }, options: RequestOptions) =>
+  request("POST", "/admin/api/recipient/profile", { ...options, body });
+
 export const blockRecipient = (recipient: string, reason: string, options: RequestOptions) =>
   request("POST", "/admin/api/recipient/block", { ...options, body: { recipient, reason } });
 

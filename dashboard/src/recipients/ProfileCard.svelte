@@ -5,6 +5,7 @@
   import ActionButton from "../ui/ActionButton.svelte";
   import Card from "../ui/Card.svelte";
   import type { Confirmation } from "../ui/confirm.svelte";
+  import ProfileButton from "./ProfileButton.svelte";
 
   let { id, profile }: { id: string; profile: Profile } = $props();
   let unmasked = $state.raw<Addresses>();
@@ -37,6 +38,7 @@
         run={unmask}
       />
     {/if}
+    <ProfileButton {id} profile={{ ...profile, ...unmasked }} onsaved={() => (unmasked = undefined)} />
   {/snippet}
   <dl>
     {#each facts as [label, value], index (index)}

@@ -30,6 +30,7 @@
   import ErasureReport from "./ErasureReport.svelte";
   import Preferences from "./Preferences.svelte";
   import { erase, exportData, type Erasure } from "./privacy";
+  import ProfileButton from "./ProfileButton.svelte";
   import ProfileCard from "./ProfileCard.svelte";
   import { stopEmailTo } from "./suppression-actions";
   import SuppressionTable from "./SuppressionTable.svelte";
@@ -76,6 +77,7 @@
     {#if block}<Badge tone="danger">Blocked</Badge>{/if}
   {/snippet}
   {#snippet actions()}
+    {#if recipient.value?.stored === null && !erasure}<ProfileButton {id} />{/if}
     {#if hasEmail}<ActionButton {...stopEmailTo(emailTarget)} permission="help" icon={MailX} />{/if}
     {#if canBlock}<ActionButton {...blockAll(id)} permission="help" variant="secondary" icon={Ban} />{/if}
     <ActionButton {...exportData(id)} permission="administer" icon={Download} />

@@ -7,6 +7,7 @@
   import PageHeader from "../ui/PageHeader.svelte";
   import { can } from "../shell/session.svelte";
   import SearchInput from "../ui/SearchInput.svelte";
+  import ProfileButton from "./ProfileButton.svelte";
   import RecipientTable from "./RecipientTable.svelte";
 
   const TYPING_PAUSE_MS = 300;
@@ -28,7 +29,11 @@
   }
 </script>
 
-<PageHeader />
+<PageHeader>
+  {#snippet actions()}
+    <ProfileButton />
+  {/snippet}
+</PageHeader>
 
 <form class="row" {onsubmit}>
   <SearchInput
