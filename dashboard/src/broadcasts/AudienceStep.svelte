@@ -2,7 +2,8 @@
 <script lang="ts">
   import ArrowRight from "@lucide/svelte/icons/arrow-right";
   import type { Broadcast } from "../api/broadcasts";
-  import { get } from "../api/client";
+  import { get, type Page } from "../api/client";
+  import type { Topic } from "../api/topics";
   import { link } from "../shell/router.svelte";
   import Button from "../ui/Button.svelte";
   import Callout from "../ui/Callout.svelte";
@@ -37,8 +38,7 @@
   ];
   const listId = $props.id();
 
-  const loadTopics = () =>
-    get<{ data: { name: string; title?: string; subscribers: number }[] }>("/v1/topics", { limit: 1000 });
+  const loadTopics = () => get<Page<Topic>>("/v1/topics", { limit: 1000 });
 
   const isFile = $derived(draft.source === "file");
   const lacksRules = $derived(draft.source === "matching" && !draft.condition.trim());

@@ -31,7 +31,7 @@
         <div>
           <a href={recipientHref({ id, link })}>{name ?? id}</a>
           {#if muted}<Badge tone="warning">Muted</Badge>{/if}
-          {#if name || !stored}<small>{stored ? id : "Known only from notifications"}</small>{/if}
+          {#if name || !stored}<small>{stored ? id : "No stored profile"}</small>{/if}
         </div>
       </div>
     </td>

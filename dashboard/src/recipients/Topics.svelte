@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Recipient } from "../api/recipients";
+  import { linkWithQuery } from "../shell/router.svelte";
   import Badge from "../ui/Badge.svelte";
   import { formatNumber } from "../ui/format";
   import Table from "../ui/Table.svelte";
@@ -14,7 +15,11 @@
   empty="No subscribed or muted topics"
 >
   {#snippet row({ topic, title, brand, subscribed, muted })}
-    <td>{title ?? topic}<small>{[title && topic, brand && `in ${brand}`].filter(Boolean).join(" ")}</small></td>
+    <td>
+      <a href={linkWithQuery("topics", { topic })}>{title ?? topic}</a><small>
+        {[title && topic, brand && `in ${brand}`].filter(Boolean).join(" ")}
+      </small>
+    </td>
     <td>
       <div class="row">
         {#if muted}<Badge tone="warning">Muted</Badge>{/if}

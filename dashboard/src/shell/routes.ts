@@ -115,6 +115,12 @@ export const ROUTES: Route[] = [
       load: () => import("../recipients/RecipientPage.svelte"),
     },
     {
+      name: "topics",
+      title: "Topics",
+      keywords: "lists subscribers audiences",
+      load: () => import("../recipients/TopicList.svelte"),
+    },
+    {
       name: "suppressions",
       title: "Suppressions",
       keywords: "bounces blocked unsubscribed",
