@@ -35,8 +35,8 @@ export interface Revision {
 /** Empty values are left out. */
 export type Query = Record<string, string | number | boolean | null | undefined>;
 
-/** Throws an `ApiError` whose message can be shown to the user. */
-export async function request<T = unknown>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
+/** Returns a successful response with its body unread. Throws as `request` does. */
+export async function send(method: string, path: string, options: RequestOptions): Promise<Response> {
   const { body, why, key, bearer, revision, owner = router.owner, timeoutMs = TIMEOUT_MS } = options;
   const headers = Object.entries({
     "belfry-owner": owner,
@@ -56,12 +56,16 @@ export async function request<T = unknown>(method: string, path: string, options
   }).catch(() => {
     throw new Error("Belfry is not responding. Check your connection, and that the server is running.");
   });
-  const result = await response.json().catch(() => null);
   if (revision) revision.etag = response.status === 404 ? null : (response.headers.get("etag") ?? undefined);
   if (response.status === 401) session.user = null;
-  if (!response.ok) throw errorFromResponse(response.status, result);
+  if (!response.ok) throw errorFromResponse(response.status, await response.json().catch(() => null));
   showWarnings(warningMessages(response.headers));
-  return result;
+  return response;
+}
+
+/** Throws an `ApiError` whose message can be shown to the user. */
+export async function request<T = unknown>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
+  return (await send(method, path, options)).json().catch(() => null);
 }
 
 export function get<T>(path: string, query: Query = {}): Promise<T> {

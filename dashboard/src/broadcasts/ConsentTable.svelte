@@ -12,9 +12,11 @@
     /** The answers that the server has not applied yet, by key. */
     pending?: Record<string, ConsentEffect>;
     onanswer?: (key: string, effect: ConsentEffect) => void;
+    /** The words for another use of the file than sending. */
+    wording?: Record<ConsentEffect | "description", string>;
   }
 
-  let { values, pending = {}, onanswer }: Props = $props();
+  let { values, pending = {}, onanswer, wording }: Props = $props();
 
   const MEANINGS: Record<ConsentValue["meaning"], string> = {
     subscribed: "Subscribed",
@@ -24,12 +26,12 @@
     complained: "Reported spam",
     unknown: "Not understood",
   };
-  const EFFECTS = [
-    { value: "send", label: "Send" },
-    { value: "skip", label: "Skip" },
-  ] as const;
   const UNANSWERED = { value: "", label: "Choose…" } as const;
 
+  const words = $derived(
+    wording ?? { send: "Send", skip: "Skip", description: "A row is sent only if none of its values is set to Skip." },
+  );
+  const effects = $derived((["send", "skip"] as const).map((value) => ({ value, label: words[value] })));
   const isRequiredClass = $derived(
     values.some(
       ({ meaning, effect }) => effect === "send" && ["unsubscribed", "bounced", "complained"].includes(meaning),
@@ -40,13 +42,17 @@
 <Card
   plain
   title="Consent in the file"
-  description={isRequiredClass
-    ? "This class is required, so these columns skip nobody."
-    : "A row is sent only if none of its values is set to Skip."}
+  description={isRequiredClass ? "This class is required, so these columns skip nobody." : words.description}
 >
   <Table
     label="Consent values"
-    columns={["Column", "Value", { label: "Rows", align: "end" }, "Read as", { label: "Effect", width: "150px" }]}
+    columns={[
+      "Column",
+      "Value",
+      { label: "Rows", align: "end" },
+      "Read as",
+      { label: "Effect", width: wording ? "210px" : "150px" },
+    ]}
     rows={values}
   >
     {#snippet row({ column, value, key, rows, meaning, effect, undecided })}
@@ -62,10 +68,10 @@
           <Select
             aria-label="Rows whose {column} is {value}"
             aria-invalid={!choice}
-            options={choice ? EFFECTS : [UNANSWERED, ...EFFECTS]}
+            options={choice ? effects : [UNANSWERED, ...effects]}
             bind:value={() => choice, (answer) => answer && onanswer(key, answer)}
           />
-        {:else}{effect === "send" ? "Send" : "Skip"}{/if}
+        {:else}{words[effect]}{/if}
       </td>
     {/snippet}
   </Table>

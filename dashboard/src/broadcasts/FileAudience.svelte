@@ -1,19 +1,16 @@
 <!-- Uploads a file, and shows how it was understood. -->
 <script lang="ts">
   import Callout from "../ui/Callout.svelte";
-  import Disclosure from "../ui/Disclosure.svelte";
   import Field from "../ui/Field.svelte";
   import FileDrop from "../ui/FileDrop.svelte";
   import Select from "../ui/Select.svelte";
   import ColumnMapping from "./ColumnMapping.svelte";
   import type { Draft } from "./draft.svelte";
+  import FileOptions from "./FileOptions.svelte";
   import { FIELDS } from "./mapping";
 
   let { draft = $bindable(), onchoose }: { draft: Draft; onchoose: (file: File) => void } = $props();
 
-  const DETECT = { value: "", label: "Detect" };
-  const DECIMALS = [DETECT, { value: "point", label: "Point: 1.5" }, { value: "comma", label: "Comma: 1,5" }];
-  const DATE_ORDERS = [DETECT, { value: "dmy", label: "Day first" }, { value: "mdy", label: "Month first" }];
   const ADDRESS_FIELDS = FIELDS.filter(({ value }) => ["email", "phone", "recipient"].includes(value));
 
   /** The server's advice on an unrecognised header is written for the API. Its other messages are shown as they are. */
@@ -50,34 +47,7 @@
 {:else if draft.upload && draft.columns.length}<ColumnMapping
     bind:columns={() => draft.columns, (columns) => draft.setColumns(columns)}
   />{/if}
-{#if draft.file}
-  <Disclosure label="File options">
-    <div class="fields">
-      <Field
-        label="Country of phone numbers"
-        placeholder="Such as SE"
-        maxlength={2}
-        bind:value={draft.options.country}
-      />
-      <Field label="Dates">
-        {#snippet children(control)}<Select
-            {...control}
-            options={DATE_ORDERS}
-            bind:value={draft.options.date_order}
-          />{/snippet}
-      </Field>
-      <Field label="Decimal mark">
-        {#snippet children(control)}<Select
-            {...control}
-            options={DECIMALS}
-            bind:value={draft.options.decimal}
-          />{/snippet}
-      </Field>
-      <Field label="Encoding" placeholder="Detect" bind:value={draft.options.encoding} />
-      <Field label="Excel sheet" placeholder="The first" bind:value={draft.options.sheet} />
-    </div>
-  </Disclosure>
-{/if}
+{#if draft.file}<FileOptions bind:options={draft.options} />{/if}
 
 <style>
   .fields {

@@ -7,6 +7,7 @@
   import { fieldName, problemText } from "./problems";
 
   let { title, problems = [], total = 0 }: { title: string; problems?: RowProblem[]; total?: number } = $props();
+  const hasFields = $derived(problems.some(({ field }) => field));
 </script>
 
 {#if problems.length}
@@ -15,10 +16,14 @@
     description={total > problems.length ? `The first ${problems.length} of ${formatNumber(total)}.` : undefined}
     plain
   >
-    <Table label={title} columns={[{ label: "Row", width: "110px" }, "Field", "Problem"]} rows={problems}>
+    <Table
+      label={title}
+      columns={[{ label: "Row", width: "110px" }, ...(hasFields ? ["Field"] : []), "Problem"]}
+      rows={problems}
+    >
       {#snippet row(problem)}
-        <td class="nowrap">Row {problem.line}</td>
-        <td>{fieldName(problem) ?? "–"}</td>
+        <td class="nowrap">{problem.line ? `Row ${problem.line}` : "All rows"}</td>
+        {#if hasFields}<td>{fieldName(problem) ?? "–"}</td>{/if}
         <td>{problemText(problem)}</td>
       {/snippet}
     </Table>

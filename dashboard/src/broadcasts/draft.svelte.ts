@@ -3,16 +3,12 @@ import { selectRecipients, uploadAudience, type Broadcast, type ConsentEffect, t
 import { toApiError, type ApiError } from "../api/errors";
 import { router } from "../shell/router.svelte";
 import { session } from "../shell/session.svelte";
+import { emptyOptions } from "./file-options";
 import { emptyForm, type BroadcastForm } from "./form";
 import { preparing } from "./labels";
-import { consentColumns, formatMapping, mergeColumns, type MappedColumn } from "./mapping";
-
-const emptyOptions = () => ({ encoding: "", sheet: "", country: "", decimal: "", date_order: "" });
+import { consentColumns, formatAnswers, formatMapping, mergeColumns, type MappedColumn } from "./mapping";
 
 const emptyRowChoices = () => ({ hidden_rows: "", conflicting_rows: "", duplicate_rows: "" });
-
-const formatAnswers = (answers: Record<string, ConsentEffect>): string[] =>
-  Object.entries(answers).map(([key, effect]) => `${key}=${effect === "send" ? "subscribed" : "unsubscribed"}`);
 
 type Source = "file" | "topic" | "matching" | "everyone";
 

@@ -1,5 +1,5 @@
 // The column mapping of an audience file, as the user edits it.
-import type { AudienceColumn } from "../api/broadcasts";
+import type { AudienceColumn, ConsentEffect } from "../api/broadcasts";
 
 export const FIELDS = [
   { value: "email", label: "Email address" },
@@ -31,8 +31,12 @@ export const toVariableName = (column: string): string =>
 const isData = (use: string) => use === "variable" || use === "consent";
 
 /** The columns that the user has marked as consent, as the `consent` option names them. */
-export const consentColumns = (columns: MappedColumn[]): string[] =>
+export const consentColumns = (columns: Pick<MappedColumn, "name" | "use">[]): string[] =>
   columns.filter(({ use }) => use === "consent").map(({ name }) => name.replace(/[,:=]/g, " "));
+
+/** The user's answers about consent values, as the `consent` option takes them. */
+export const formatAnswers = (answers: Record<string, ConsentEffect>): string[] =>
+  Object.entries(answers).map(([key, effect]) => `${key}=${effect === "send" ? "subscribed" : "unsubscribed"}`);
 
 /** The value of the `map` option. Commas separate its pairs, and punctuation in a column's name is insignificant. */
 export const formatMapping = (columns: MappedColumn[]): string =>

@@ -4,6 +4,9 @@
 </script>
 
 <script lang="ts">
+  import Upload from "@lucide/svelte/icons/upload";
+  import { link } from "../shell/router.svelte";
+  import Button from "../ui/Button.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
   import { can } from "../shell/session.svelte";
   import SearchInput from "../ui/SearchInput.svelte";
@@ -31,6 +34,7 @@
 
 <PageHeader>
   {#snippet actions()}
+    <Button permission="operate" icon={Upload} href={link("import-recipients")}>Import</Button>
     <ProfileButton />
   {/snippet}
 </PageHeader>

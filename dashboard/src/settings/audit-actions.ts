@@ -78,6 +78,7 @@ const WORDINGS = new Map<string, Wording>([
   ],
   ["POST /admin/api/recipient/block", ["block", "Blocked", (field) => `all messages to ${personInWorkspace(field)}`]],
   ["POST /admin/api/recipient/profile", ["save", "Saved", (field) => `the profile of ${personInWorkspace(field)}`]],
+  ["POST /admin/api/import", ["import", "Imported", "a file of recipients"]],
   ["POST /admin/api/recipient/unblock", ["unblock", "Unblocked", personInWorkspace]],
   ["PUT /v1/categories/*", ["save", "Saved", "category $1"]],
   ["DELETE /v1/categories/*", ["delete", "Deleted", "category $1"]],

@@ -103,7 +103,7 @@ export const ROUTES: Route[] = [
     {
       name: "recipients",
       title: "Recipients",
-      keywords: "people contacts export erase",
+      keywords: "people contacts add import export erase",
       permission: "help",
       load: () => import("../recipients/Recipients.svelte"),
     },
@@ -113,6 +113,13 @@ export const ROUTES: Route[] = [
       parent: "recipients",
       permission: "help",
       load: () => import("../recipients/RecipientPage.svelte"),
+    },
+    {
+      name: "import-recipients",
+      title: "Import recipients",
+      parent: "recipients",
+      permission: "operate",
+      load: () => import("../recipients/import/ImportScreen.svelte"),
     },
     {
       name: "topics",

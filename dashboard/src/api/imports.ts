@@ -1,0 +1,72 @@
+// Imports of recipients from a file.
+import type { ConsentValue, RowProblem } from "./broadcasts";
+import { request, send, type RequestOptions } from "./client";
+
+export interface FileCheck {
+  rows: number;
+  hidden_rows: number;
+  columns: { name: string; field: string | null }[];
+  consent: (Omit<ConsentValue, "effect"> & { effect: "import" | "suppress" | "skip" })[];
+}
+
+export interface ImportReport {
+  rows: number;
+  created?: number;
+  updated?: number;
+  unchanged?: number;
+  skipped: number;
+  invalid: number;
+  opted_out: number;
+  errors: RowProblem[];
+  warnings: RowProblem[];
+  unlisted_warnings: number;
+  damaged: boolean;
+}
+
+/** An import that stopped early has an error, and a report if it had begun. */
+export interface ImportResult {
+  report?: ImportReport;
+  error?: string | null;
+}
+
+export interface ImportProgress {
+  done: number;
+  of: number;
+}
+
+export const MAX_FILE_BYTES = 16 << 20;
+const TIMEOUT_MS = 3_600_000;
+
+const queryOf = (options: Record<string, string>): string =>
+  new URLSearchParams(Object.entries(options).filter(([, value]) => value)).toString();
+
+/** The server detects the format, which browsers only guess from the file's name. */
+const upload = (file: File): RequestOptions => ({
+  body: file.slice(0, file.size, "application/octet-stream"),
+  timeoutMs: TIMEOUT_MS,
+});
+
+export const checkFile = (file: File, options: Record<string, string>): Promise<FileCheck> =>
+  request("POST", `/admin/api/import/check?${queryOf(options)}`, upload(file));
+
+export async function importFile(
+  file: File,
+  options: Record<string, string>,
+  confirmation: RequestOptions,
+  onprogress: (progress: ImportProgress) => void,
+): Promise<ImportResult> {
+  const response = await send("POST", `/admin/api/import?${queryOf(options)}`, { ...confirmation, ...upload(file) });
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (;;) {
+    const chunk = await reader?.read().catch(() => undefined);
+    if (chunk?.value === undefined) return { error: "The connection was lost." };
+    const lines = (rest + chunk.value).split("\n");
+    rest = lines.pop() ?? "";
+    for (const line of lines) {
+      const message = JSON.parse(line) as ImportProgress | ImportResult;
+      if (!("done" in message)) return message;
+      onprogress(message);
+    }
+  }
+}
