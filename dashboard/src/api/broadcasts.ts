@@ -162,10 +162,24 @@ export interface BroadcastResults extends Record<(typeof RESULT_COUNTS)[number],
 }
 
 export interface SampleRow {
-  line: number;
+  /** `null` once the audience has been deleted. */
+  line: number | null;
   channel: string;
   address: string;
   message: RenderedMessage;
+}
+
+export interface Samples {
+  data: SampleRow[];
+  /** Whether names, addresses and other personal values were masked before rendering. */
+  masked?: boolean;
+}
+
+export interface BroadcastSetup {
+  /** `null` if it is no longer stored. */
+  request: NewBroadcast | null;
+  /** `null` for a file, and 30 days after the audience was selected. */
+  recipients: AudienceRule | null;
 }
 
 const UPLOAD_TIMEOUT_MS = 3_600_000;
@@ -204,9 +218,17 @@ export function uploadAudience(id: string, file: File, fileOptions: FileOptions,
 export const previewBroadcast = (id: string, cursor: string | undefined, options: RequestOptions) =>
   request<DryRun>("POST", `${pathOf(id)}/preview`, { ...options, body: { cursor, ids: true } });
 
-export const listSamplePeople = async (id: string) =>
-  (await get<{ data: SamplePerson[] }>(`/admin/api/broadcasts/${encodeURIComponent(id)}/people`)).data;
+const adminPathOf = (id: string) => `/admin/api/broadcasts/${encodeURIComponent(id)}`;
 
-export const renderSample = async (id: string, options: RequestOptions) =>
-  (await request<{ data: SampleRow[] }>("POST", `/admin/api/broadcasts/${encodeURIComponent(id)}/sample`, options))
-    .data;
+export const listSamplePeople = async (id: string) =>
+  (await get<{ data: SamplePerson[] }>(`${adminPathOf(id)}/people`)).data;
+
+export const renderSample = (id: string, options: RequestOptions) =>
+  request<Samples>("POST", `${adminPathOf(id)}/sample`, options);
+
+export const renderMaskedSample = (id: string) => get<Samples>(`${adminPathOf(id)}/message`);
+
+export const readSetup = (id: string) => get<BroadcastSetup>(`${adminPathOf(id)}/setup`);
+
+export const rescheduleBroadcast = (id: string, starts_at: string, options: RequestOptions) =>
+  request("POST", `${adminPathOf(id)}/time`, { ...options, body: { starts_at } });

@@ -24,6 +24,8 @@ interface Classes {
   track: Record<string, string[]>;
   /** The funnel's stages that the server does not measure, whatever is tracked. */
   unmeasured?: string[];
+  /** The channels with a provider that confirms delivery. */
+  confirmed_channels?: string[];
 }
 
 const pathOf = (name: string) => `/v1/categories/${encodeURIComponent(name)}`;

@@ -5,16 +5,10 @@
   import { plural } from "../ui/format";
   import Load from "../ui/Load.svelte";
   import Table from "../ui/Table.svelte";
-  import { describeCondition } from "../workflows/definition/conditions";
   import Sentence from "../ui/Sentence.svelte";
+  import { describeRule } from "./audience-rule";
 
   let { id, rule, rows }: { id: string; rule: AudienceRule; rows: number } = $props();
-
-  const conditions = $derived([
-    ...(rule.topic ? [`they subscribe to the topic “${rule.topic}”`] : []),
-    ...Object.entries(rule.attributes ?? {}).map(([name, value]) => `the recipient’s ${name} is “${value}”`),
-    ...(rule.if ? [describeCondition(rule.if)] : []),
-  ]);
 
   const attributeNames = (people: SamplePerson[]) => people[0]?.attributes.map(({ name }) => name) ?? [];
 </script>
@@ -22,8 +16,7 @@
 <Card plain title="Audience">
   <p>
     <b>{plural(rows, "recipient")}.</b>
-    {#if conditions.length}<Sentence text="Selected if {conditions.join(', and ')}." />
-    {:else}All recipients were selected.{/if}
+    <Sentence text={describeRule(rule)} />
   </p>
   <Load from={() => listSamplePeople(id)}>
     {#snippet children(people)}

@@ -1,12 +1,8 @@
 <script lang="ts">
-  import Ban from "@lucide/svelte/icons/ban";
   import Megaphone from "@lucide/svelte/icons/megaphone";
-  import Pause from "@lucide/svelte/icons/pause";
-  import Play from "@lucide/svelte/icons/play";
   import Plus from "@lucide/svelte/icons/plus";
-  import { listBroadcasts, type Broadcast } from "../api/broadcasts";
+  import { listBroadcasts } from "../api/broadcasts";
   import { link } from "../shell/router.svelte";
-  import { can } from "../shell/session.svelte";
   import Badge from "../ui/Badge.svelte";
   import Button from "../ui/Button.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
@@ -17,26 +13,15 @@
   import Progress from "../ui/Progress.svelte";
   import Table from "../ui/Table.svelte";
   import Time from "../ui/Time.svelte";
-  import { ACTIONS_COLUMN, type MenuEntry } from "../ui/types";
-  import { abortBroadcast, discardDraft, pauseBroadcast, resumeBroadcast, resumeLabel } from "./actions";
-  import { isDraft, isUnderWay, statusOf, totalRows } from "./labels";
+  import { ACTIONS_COLUMN } from "../ui/types";
+  import { isDraft, statusOf, totalRows } from "./labels";
+  import { actionsOf } from "./menu";
 
   const load = async () => (await listBroadcasts()).sort((a, b) => toMillis(b.created_at) - toMillis(a.created_at));
-
-  const menu = (broadcast: Broadcast): MenuEntry[] => [
-    broadcast.state === "running" && { label: "Pause", icon: Pause, onselect: () => pauseBroadcast(broadcast) },
-    broadcast.state === "paused" && {
-      label: resumeLabel(broadcast),
-      icon: Play,
-      onselect: () => resumeBroadcast(broadcast),
-    },
-    isUnderWay(broadcast) && { label: "Abort", icon: Ban, danger: true, onselect: () => abortBroadcast(broadcast) },
-    isDraft(broadcast) && { label: "Discard draft", icon: Ban, danger: true, onselect: () => discardDraft(broadcast) },
-  ];
 </script>
 
 {#snippet create()}
-  {#if can("broadcast")}<Button variant="primary" icon={Plus} href={link("new-broadcast")}>New broadcast</Button>{/if}
+  <Button permission="broadcast" variant="primary" icon={Plus} href={link("new-broadcast")}>New broadcast</Button>
 {/snippet}
 
 <PageHeader actions={create} />
@@ -44,7 +29,7 @@
   {#snippet children(broadcasts)}
     <Table
       label="Broadcasts"
-      columns={["Name", "Status", { label: "Progress", width: "30%" }, "Created", ACTIONS_COLUMN]}
+      columns={["Name", "Status", { label: "Progress", width: "30%" }, "Send time", "Created", ACTIONS_COLUMN]}
       rows={broadcasts}
       key={({ id }) => id}
       clickable
@@ -70,9 +55,14 @@
             </div>
           {:else}<span class="muted">Nothing sent</span>{/if}
         </td>
+        <td>
+          {#if broadcast.local_time}{broadcast.local_time.at.slice(0, 16).replace("T", " ")}<small>Local time</small>
+          {:else if broadcast.starts_at}<Time at={broadcast.starts_at} exact />
+          {:else}<span class="muted">When started</span>{/if}
+        </td>
         <td><Time at={broadcast.created_at} /></td>
         <td>
-          {#if can("broadcast")}<Menu label="Actions for {name}" items={menu(broadcast)} />{/if}
+          <Menu label="Actions for {name}" items={actionsOf(broadcast)} />
         </td>
       {/snippet}
       {#snippet empty()}

@@ -1,9 +1,6 @@
-<!-- One broadcast: its remaining setup while it is a draft, and then its progress. -->
+<!-- One broadcast: its remaining setup while it is a draft, and then its report. -->
 <script lang="ts">
-  import Ban from "@lucide/svelte/icons/ban";
   import Megaphone from "@lucide/svelte/icons/megaphone";
-  import Pause from "@lucide/svelte/icons/pause";
-  import Play from "@lucide/svelte/icons/play";
   import { readBroadcast, type Broadcast } from "../api/broadcasts";
   import StopDialog from "../pauses/StopDialog.svelte";
   import { link, router } from "../shell/router.svelte";
@@ -16,10 +13,11 @@
   import PageHeader from "../ui/PageHeader.svelte";
   import { Resource } from "../ui/resource.svelte";
   import Skeleton from "../ui/Skeleton.svelte";
-  import { abortBroadcast, discardDraft, pauseBroadcast, resumeBroadcast, resumeLabel } from "./actions";
-  import BroadcastProgress from "./BroadcastProgress.svelte";
+  import { resumeLabel } from "./actions";
+  import BroadcastReport from "./BroadcastReport.svelte";
   import { forgetDraft } from "./draft.svelte";
   import { isDraft, isUnderWay, statusOf } from "./labels";
+  import { actionsOf } from "./menu";
   import Setup from "./Setup.svelte";
 
   const [id = ""] = router.params;
@@ -45,36 +43,22 @@
     {#if broadcast}<Badge tone={statusOf(broadcast).tone}>{statusOf(broadcast).label}</Badge>{/if}
   {/snippet}
   {#snippet actions()}
-    {#if broadcast && can("broadcast")}
-      {#if can("operate") && (isUnderWay(broadcast) || broadcast.progress.accepted)}<Button
-          onclick={() => (isStopping = true)}
-        >
-          Stop…
-        </Button>{/if}
-      {#if broadcast.state === "running"}
-        <Button icon={Pause} onclick={() => pauseBroadcast(broadcast)}>Pause</Button>
-      {:else if broadcast.state === "paused"}
-        <Button variant="primary" icon={Play} onclick={() => resumeBroadcast(broadcast)}>
-          {resumeLabel(broadcast)}
-        </Button>
+    {#if broadcast}
+      {const items = $derived(actionsOf(broadcast))}
+      {#if isUnderWay(broadcast) || broadcast.progress.accepted}
+        <Button permission="operate" onclick={() => (isStopping = true)}>Stop…</Button>
       {/if}
-      <Menu
-        label="More actions"
-        items={[
-          isUnderWay(broadcast) && {
-            label: "Abort",
-            icon: Ban,
-            danger: true,
-            onselect: () => abortBroadcast(broadcast),
-          },
-          isDraft(broadcast) && {
-            label: "Discard draft",
-            icon: Ban,
-            danger: true,
-            onselect: () => discardDraft(broadcast),
-          },
-        ]}
-      />
+      {#each items.filter(({ danger }) => !danger) as { label, icon, permission, onselect } (label)}
+        <Button
+          {permission}
+          {icon}
+          variant={label === resumeLabel(broadcast) ? "primary" : "secondary"}
+          onclick={onselect}
+        >
+          {label}
+        </Button>
+      {/each}
+      <Menu label="More actions" items={items.filter(({ danger }) => danger)} />
     {/if}
   {/snippet}
 </PageHeader>
@@ -85,7 +69,7 @@
 {:else}
   {#if resource.error}<ErrorState message={resource.error.message} onretry={resource.reload} />{/if}
   {#if broadcast && isDraft(broadcast) && can("broadcast")}<Setup {broadcast} />
-  {:else if broadcast}<BroadcastProgress {broadcast} />
+  {:else if broadcast}<BroadcastReport {broadcast} />
   {:else if !resource.error}<Skeleton />{/if}
 {/if}
 {#if isStopping && broadcast}

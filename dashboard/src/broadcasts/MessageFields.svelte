@@ -14,7 +14,6 @@
   import Fieldset from "../ui/Fieldset.svelte";
   import Select from "../ui/Select.svelte";
   import type { Draft } from "./draft.svelte";
-  import { takesApp, parseData } from "./form";
   import PlainTextFields from "./PlainTextFields.svelte";
 
   let { draft = $bindable(), templates }: { draft: Draft; templates: TemplateSummary[] } = $props();
@@ -71,15 +70,7 @@
     {/each}
   </div>
 </Fieldset>
-{#if takesApp(channels)}
-  <Field
-    label="App (optional)"
-    placeholder="All apps"
-    hint="Pushes and inbox messages go only to this app, such as com.example.shop."
-    bind:value={draft.form.app}
-  />
-{/if}
-{#if !can("edit") || draft.form.plain}
+{#if (!can("edit") || draft.form.plain) && !draft.form.extra?.content}
   <Checkbox
     label="Write the same text for everyone, without a template"
     bind:checked={
@@ -88,7 +79,12 @@
     }
   />
 {/if}
-{#if draft.form.plain}<PlainTextFields bind:plain={draft.form.plain} {channels} />{:else}
+{#if draft.form.extra?.content}
+  <div class="row">
+    <span class="muted">It has the content of the original, which cannot be edited here.</span>
+    <Button size="sm" onclick={() => delete draft.form.extra?.content}>Use a template instead</Button>
+  </div>
+{:else if draft.form.plain}<PlainTextFields bind:plain={draft.form.plain} {channels} />{:else}
   <div class="stack" style:--gap="8px">
     <Field
       label="Template"
@@ -108,21 +104,6 @@
       </div>
     {/if}
   </div>
-  <Field
-    label="Data for all rows (optional)"
-    hint="A JSON object. A row's own columns take precedence."
-    error={parseData(draft.form.data) === null ? "This is not a valid JSON object." : undefined}
-  >
-    {#snippet children(control)}
-      <textarea
-        {...control}
-        class="mono"
-        rows="3"
-        spellcheck="false"
-        placeholder={'{ "ends": "30 April" }'}
-        bind:value={draft.form.data}></textarea>
-    {/snippet}
-  </Field>
 {/if}
 
 <style>

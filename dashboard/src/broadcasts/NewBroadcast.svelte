@@ -15,6 +15,7 @@
   import PageHeader from "../ui/PageHeader.svelte";
   import SelectField from "../ui/SelectField.svelte";
   import { toast } from "../ui/toast.svelte";
+  import AdvancedFields from "./AdvancedFields.svelte";
   import { draftFor, forgetDraft } from "./draft.svelte";
   import { hasVariable, parseData, toRequest } from "./form";
   import { isDraft, preparing } from "./labels";
@@ -119,32 +120,9 @@
               bind:value={draft.form.category}
             />
           {/if}
-          <SelectField
-            label="Class"
-            required
-            disabled={!!category}
-            options={classes}
-            bind:value={() => category?.class ?? draft.form.class, (name) => (draft.form.class = name)}
-          />
           {#if brands.length > 1}
             <SelectField label="Brand" options={brands} bind:value={draft.form.brand} />
           {/if}
-          <Field
-            label="Trial size"
-            hint="Pauses after this many rows, so that you can check them before the rest goes out."
-            type="number"
-            min={1}
-            max={1_000_000}
-            placeholder="No trial"
-            bind:value={draft.form.canary}
-          />
-          <Field
-            label="Rows per minute"
-            type="number"
-            min={1}
-            placeholder="No limit"
-            bind:value={draft.form.rowsPerMinute}
-          />
           <SelectField label="Send" options={TIMINGS} bind:value={draft.form.timing} />
           {#if draft.form.timing !== "now"}
             <Field
@@ -159,9 +137,12 @@
           {/if}
         </Card>
       </div>
+      <AdvancedFields bind:form={draft.form} {classes} fixedClass={category?.class} />
       {#if problem}<ErrorState message={problem} />{/if}
       <div class="row spread">
-        <small>Nothing is sent until you start it in the last step.</small>
+        <small>
+          Nothing is sent until you {draft.form.timing === "now" ? "start" : "schedule"} it in the last step.
+        </small>
         <Button type="submit" variant="primary" busy={isBusy}>Continue <ArrowRight size={15} /></Button>
       </div>
     </form>

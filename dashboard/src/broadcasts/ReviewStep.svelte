@@ -2,7 +2,7 @@
 <script lang="ts">
   import Send from "@lucide/svelte/icons/send";
   import { onMount, untrack } from "svelte";
-  import type { AudienceNotes, Broadcast } from "../api/broadcasts";
+  import { renderSample, type AudienceNotes, type Broadcast } from "../api/broadcasts";
   import { router } from "../shell/router.svelte";
   import Button from "../ui/Button.svelte";
   import Callout from "../ui/Callout.svelte";
@@ -18,8 +18,10 @@
   import ConsentTable from "./ConsentTable.svelte";
   import { DryRunner } from "./dry-run.svelte";
   import DryRunWarnings from "./DryRunWarnings.svelte";
+  import { isLater, preparing } from "./labels";
   import RowProblems from "./RowProblems.svelte";
   import Sample from "./Sample.svelte";
+  import SendTime from "./SendTime.svelte";
   import Settings from "./Settings.svelte";
   import UploadWarnings from "./UploadWarnings.svelte";
 
@@ -79,7 +81,11 @@
 {#if notes?.recipients}<AudienceSummary id={broadcast.id} rule={notes.recipients} {rows} />{/if}
 {#if notes?.consent?.length}<ConsentTable values={notes.consent} />{/if}
 <div class="split">
-  <Sample {broadcast} />
+  <Sample
+    title="Preview"
+    load={() => renderSample(broadcast.id, { why: preparing(broadcast.name) })}
+    empty="None of the first rows can be sent"
+  />
   <div class="stack">
     <Card title="Dry run">
       {#if result}
@@ -119,6 +125,7 @@
               About {formatDuration(durationMs)}{#if result.rate_limited_by}, at the rate limit of {result.rate_limited_by}{/if}
             </dd>
           {/if}
+          <SendTime {broadcast} />
           <Settings {broadcast} />
         </dl>
         {#if result.next_cursor && !dryRun.error}
@@ -130,11 +137,15 @@
       {#if dryRun.error}<ErrorState message={dryRun.error} onretry={() => dryRun.run()} />{/if}
     </Card>
     {#if sendsNothing}<Callout tone="danger">No row would be sent. Correct the audience or the message.</Callout>{/if}
-    {#if doubts.length}<Checkbox label="Start although {doubts.join(' and ')}" bind:checked={acceptsDoubts} />{/if}
+    {#if doubts.length}<Checkbox
+        label="{isLater(broadcast) ? 'Schedule' : 'Start'} although {doubts.join(' and ')}"
+        bind:checked={acceptsDoubts}
+      />{/if}
     <div class="row spread">
       <Button onclick={onback}>Back</Button>
       <Button variant="primary" icon={Send} disabled={isBlocked} onclick={() => startBroadcast(broadcast, result)}>
-        {canary && canary < rows ? `Send a trial of ${formatNumber(canary)}` : "Start broadcast"}
+        {#if canary && canary < rows}{isLater(broadcast) ? "Schedule" : "Send"} a trial of {formatNumber(canary)}
+        {:else}{isLater(broadcast) ? "Schedule" : "Start"} broadcast{/if}
       </Button>
     </div>
   </div>

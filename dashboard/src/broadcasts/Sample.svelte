@@ -1,7 +1,7 @@
-<!-- The first rows' messages, as their recipients would see them. Rendering them is audited, so it happens once. -->
+<!-- The first rows' messages, as their recipients would see them. They are rendered once, because that can be audited. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import { renderSample, type Broadcast } from "../api/broadcasts";
+  import type { Samples } from "../api/broadcasts";
   import { toApiError } from "../api/errors";
   import Card from "../ui/Card.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
@@ -9,22 +9,23 @@
   import MessageView from "../ui/MessageView.svelte";
   import Segmented from "../ui/Segmented.svelte";
   import Skeleton from "../ui/Skeleton.svelte";
-  import { preparing } from "./labels";
 
-  let { broadcast }: { broadcast: Broadcast } = $props();
+  let { title, load, empty }: { title: string; load: () => Promise<Samples>; empty: string } = $props();
 
-  const load = () => renderSample(broadcast.id, { why: preparing(broadcast.name) });
-  let sample = $state.raw(untrack(load));
+  let sample = $state.raw(untrack(() => load()));
   let position = $state("0");
 </script>
 
-<Card title="Preview">
+<Card {title}>
   {#snippet actions()}
-    {#await sample.catch(() => []) then rows}
+    {#await sample.then( ({ data }) => data, () => [] ) then rows}
       {#if rows.length > 1}
         <Segmented
           label="Row"
-          options={rows.map(({ line }, index) => ({ value: `${index}`, label: `Row ${line}` }))}
+          options={rows.map(({ line }, index) => ({
+            value: `${index}`,
+            label: line === null ? `Example ${index + 1}` : `Row ${line}`,
+          }))}
           bind:value={position}
         />
       {/if}
@@ -32,12 +33,14 @@
   {/snippet}
   {#await sample}
     <Skeleton />
-  {:then rows}
+  {:then { data: rows, masked }}
     {const row = $derived(rows[Number(position)])}
-    {#if row}<MessageView message={row.message} />{:else}<EmptyState
-        title="None of the first rows can be sent"
-        compact
-      />{/if}
+    {#if row}
+      <MessageView message={row.message} />
+      {#if masked}<small>
+          Names, addresses and other personal values are masked here. Recipients see them whole.
+        </small>{/if}
+    {:else}<EmptyState title={empty} compact />{/if}
   {:catch error}
     <ErrorState message={toApiError(error).message} onretry={() => (sample = load())} />
   {/await}

@@ -1,8 +1,9 @@
-// The dialogs that start, pause, resume and abort a broadcast.
-import { controlBroadcast, type Broadcast, type DryRun } from "../api/broadcasts";
+// The dialogs that start, move, pause, resume and abort a broadcast.
+import { controlBroadcast, rescheduleBroadcast, type Broadcast, type DryRun } from "../api/broadcasts";
 import { confirmAction, type Action } from "../ui/confirm.svelte";
 import { formatTime, plural } from "../ui/format";
-import { HALT_REASONS } from "./labels";
+import { toLocalInput } from "./form";
+import { HALT_REASONS, isLater } from "./labels";
 
 const control =
   ({ id }: Broadcast, command: Parameters<typeof controlBroadcast>[1], report: string): Action["run"] =>
@@ -19,17 +20,42 @@ function describeReach({ rows = 0 }: Broadcast, dryRun?: DryRun): string {
 }
 
 export function startBroadcast(broadcast: Broadcast, dryRun?: DryRun): void {
-  const { name, rows = 0, canary, starts_at } = broadcast;
+  const { name, rows = 0, canary, starts_at, local_time } = broadcast;
   const reach = describeReach(broadcast, dryRun);
-  const when = starts_at ? `from ${formatTime(starts_at)}` : "now";
+  const schedules = isLater(broadcast);
+  const localTime = local_time && `at ${local_time.at.slice(0, 16).replace("T", " ")} in their own time zones`;
+  const when = localTime ?? (schedules && starts_at ? `on ${formatTime(starts_at)}` : "now");
   confirmAction({
-    label: "Start sending",
-    title: `Start ${name}`,
+    label: schedules ? "Schedule" : "Start sending",
+    title: `${schedules ? "Schedule" : "Start"} ${name}`,
     description:
       canary && canary < rows
         ? `It starts ${when}, and pauses after a trial of ${plural(canary, "row")}, so that you can check them. In all, it goes to ${reach}.`
         : `It goes to ${reach} ${when}. Messages that have been sent cannot be recalled.`,
-    run: control(broadcast, "start", `${name} was started.`),
+    isReasonOptional: true,
+    run: control(broadcast, "start", `${name} was ${schedules ? "scheduled" : "started"}.`),
+  });
+}
+
+export function moveBroadcast({ id, name, starts_at, state }: Broadcast): void {
+  confirmAction({
+    label: "Reschedule",
+    title: `Reschedule ${name}`,
+    description: `The message and the audience stay as they are.${state === "paused" ? " It stays paused until you resume it." : ""}`,
+    fields: [
+      {
+        name: "at",
+        label: "Date and time",
+        hint: "In your time zone.",
+        type: "datetime-local",
+        value: starts_at && toLocalInput(starts_at),
+      },
+    ],
+    isReasonOptional: true,
+    async run(confirmation, { at = "" }) {
+      await rescheduleBroadcast(id, new Date(at).toISOString(), confirmation);
+      return `${name} is scheduled for ${formatTime(at)}.`;
+    },
   });
 }
 

@@ -24,6 +24,8 @@ export interface BroadcastForm {
   /** A local date and time without an offset. */
   sendAt: string;
   timing: "now" | "later" | "local";
+  /** The members of a duplicated broadcast's notification that the form has no field for. */
+  extra?: Record<string, unknown>;
 }
 
 export const emptyForm = (): BroadcastForm => ({
@@ -62,7 +64,14 @@ export const takesApp = (channels: string[]): boolean =>
 /** Plain text is sent as it is, so a variable in it would reach people unfilled. */
 export const hasVariable = (plain: PlainText): boolean => Object.values(plain).some((text) => /\{[{%]/.test(text));
 
-function messageOf({ plain, channels, template, data }: BroadcastForm): object {
+/** The value of a `datetime-local` input. */
+export function toLocalInput(at: string): string {
+  const date = new Date(at);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+export function messageOf({ plain, channels, template, data, extra }: BroadcastForm): Record<string, unknown> {
+  if (extra?.content) return {};
   if (!plain) return { template, data: parseData(data) };
   const parts = channelFacts(channels).flatMap(({ content }) => Object.entries(content?.(plain) ?? {}));
   return { content: Object.fromEntries(parts) };
@@ -81,6 +90,7 @@ export function toRequest(form: BroadcastForm): NewBroadcast {
       app: (takesApp(channels) && form.app.trim()) || undefined,
       brand: brand || undefined,
       ...messageOf(form),
+      ...form.extra,
     },
     canary: canary ?? undefined,
     rate: rowsPerMinute ? { rows: rowsPerMinute, per: "1m" } : undefined,

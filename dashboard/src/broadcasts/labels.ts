@@ -8,6 +8,15 @@ export const isDraft = ({ state }: Broadcast): boolean => state === "draft" || s
 
 export const isUnderWay = ({ state }: Broadcast): boolean => state === "running" || state === "paused";
 
+const startsLater = ({ starts_at }: Broadcast): boolean => !!starts_at && toMillis(starts_at) > Date.now();
+
+/** Whether starting it schedules it. */
+export const isLater = (broadcast: Broadcast): boolean => startsLater(broadcast) || !!broadcast.local_time;
+
+/** With local times, the rows become scheduled messages at once, and those cannot be moved. */
+export const canBeMoved = (broadcast: Broadcast): boolean =>
+  isUnderWay(broadcast) && !broadcast.progress.walked && (startsLater(broadcast) || broadcast.why === "late");
+
 /** The server forgets the audience's size when a broadcast ends. */
 export const totalRows = ({ rows, progress }: Broadcast): number => rows ?? progress.walked + progress.left;
 
@@ -16,14 +25,14 @@ export const isHeld = ({ id }: Broadcast): boolean =>
   live.snapshot.pauses.some(({ what, name }) => what === "group" && name === id);
 
 export function statusOf(broadcast: Broadcast): { label: string; tone: Tone } {
-  const { state, why, starts_at } = broadcast;
+  const { state, why } = broadcast;
   switch (state) {
     case "draft":
     case "ready":
       return { label: "Draft", tone: "neutral" };
     case "running":
       if (isHeld(broadcast)) return { label: "On hold", tone: "warning" };
-      return { label: starts_at && toMillis(starts_at) > Date.now() ? "Scheduled" : "Sending", tone: "info" };
+      return { label: startsLater(broadcast) ? "Scheduled" : "Sending", tone: "info" };
     case "paused":
       return { label: why === "canary" ? "Trial sent" : "Paused", tone: "warning" };
     case "done":

@@ -143,6 +143,7 @@ const WORDINGS = new Map<string, Wording>([
   ["PUT /v1/broadcasts/*/audience", ["set", "Set", "the audience of broadcast $1"]],
   ["POST /admin/api/broadcasts/*/sample", ["preview", "Previewed", "broadcast $1"]],
   ["POST /v1/broadcasts/*/start", ["start", "Started", "broadcast $1"]],
+  ["POST /admin/api/broadcasts/*/time", ["reschedule", "Rescheduled", "broadcast $1"]],
   ["POST /v1/broadcasts/*/pause", ["pause", "Paused", "broadcast $1"]],
   ["POST /v1/broadcasts/*/resume", ["resume", "Resumed", "broadcast $1"]],
   ["POST /v1/broadcasts/*/abort", ["abort", "Aborted", "broadcast $1"]],

@@ -242,7 +242,7 @@ async function showsMarkupAsText(stage) {
   await api("POST", "/v1/codes", { recipient: name, purpose: "login", to: { email: "odd@example.com" } });
   await open("recipients");
   await enter("Search recipients", name);
-  await sees("Known only from notifications");
+  await sees("No stored profile");
   await click(name);
   await page.getByRole("heading", { name, level: 1 }).waitFor();
   await open("codes");

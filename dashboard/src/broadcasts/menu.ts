@@ -1,0 +1,28 @@
+// The menu of a broadcast, in the list and on its page.
+import Ban from "@lucide/svelte/icons/ban";
+import CalendarClock from "@lucide/svelte/icons/calendar-clock";
+import Copy from "@lucide/svelte/icons/copy";
+import Pause from "@lucide/svelte/icons/pause";
+import Play from "@lucide/svelte/icons/play";
+import type { Broadcast } from "../api/broadcasts";
+import type { MenuItem } from "../ui/types";
+import { abortBroadcast, discardDraft, moveBroadcast, pauseBroadcast, resumeBroadcast, resumeLabel } from "./actions";
+import { duplicateBroadcast } from "./duplicate";
+import { canBeMoved, isDraft, isUnderWay } from "./labels";
+
+type Entry = Omit<MenuItem, "onselect"> & { run: (broadcast: Broadcast) => unknown };
+
+/** Those that are not dangerous are buttons on the broadcast's page. */
+export function actionsOf(broadcast: Broadcast): MenuItem[] {
+  const entries: (Entry | false)[] = [
+    canBeMoved(broadcast) && { label: "Reschedule", icon: CalendarClock, run: moveBroadcast },
+    broadcast.state === "running" && { label: "Pause", icon: Pause, run: pauseBroadcast },
+    broadcast.state === "paused" && { label: resumeLabel(broadcast), icon: Play, run: resumeBroadcast },
+    { label: "Duplicate", icon: Copy, run: duplicateBroadcast },
+    isUnderWay(broadcast) && { label: "Abort", icon: Ban, danger: true, run: abortBroadcast },
+    isDraft(broadcast) && { label: "Discard draft", icon: Ban, danger: true, run: discardDraft },
+  ];
+  return entries
+    .filter((entry) => entry !== false)
+    .map(({ run, ...item }) => ({ ...item, permission: "broadcast", onselect: () => void run(broadcast) }));
+}
