@@ -14,8 +14,9 @@ use crate::{
     samples, sso, stop_email, support_access, topics, users,
 };
 
-pub static ROUTES: LazyLock<Vec<Route>> =
-    LazyLock::new(|| [assets::routes(), routes_without_session(), session_routes()].into_iter().flatten().collect());
+pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
+    [assets::routes(), routes_without_session(), session_routes(), recipient_routes()].into_iter().flatten().collect()
+});
 
 fn routes_without_session() -> Vec<Route> {
     vec![
@@ -75,6 +76,18 @@ fn session_routes() -> Vec<Route> {
         Route::get("/admin/api/workflow-messages/{id}", activity::count_workflow_messages).allow(View),
         Route::get("/admin/api/digests", providers::list_open_digests).allow(View),
         Route::get("/admin/api/notifications/{id}", rules::notification_details).allow(View),
+        Route::post("/admin/api/messages/{id}", messages::reveal_message)
+            .allow_audited(Reveal)
+            .allow_audited(OpenOwnTests),
+        Route::get("/admin/api/templates", messages::list_templates).allow(View),
+        Route::get("/admin/api/templates/{id}", messages::render_samples).allow(View),
+        Route::post("/admin/api/templates/{id}", messages::send_test_email).allow_audited(Edit),
+    ]
+}
+
+/// The routes that find and help individual recipients.
+fn recipient_routes() -> Vec<Route> {
+    vec![
         Route::post("/admin/api/caps", rules::list_cap_usage).allow(Support),
         Route::post("/admin/api/caps/lift", rules::lift_cap).allow_audited(Support),
         Route::post("/admin/api/codes/lift", otp::lift_cap).allow_audited(Support),
@@ -94,11 +107,5 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/stop-email/preview", stop_email::preview).allow(Support),
         Route::post("/admin/api/stop-email", stop_email::stop).allow_audited(Support),
         Route::post("/admin/api/addresses", recipients::reveal_addresses).allow_audited(Reveal),
-        Route::post("/admin/api/messages/{id}", messages::reveal_message)
-            .allow_audited(Reveal)
-            .allow_audited(OpenOwnTests),
-        Route::get("/admin/api/templates", messages::list_templates).allow(View),
-        Route::get("/admin/api/templates/{id}", messages::render_samples).allow(View),
-        Route::post("/admin/api/templates/{id}", messages::send_test_email).allow_audited(Edit),
     ]
 }
