@@ -18,18 +18,7 @@ type Notification = Partial<Pick<BroadcastForm, "class" | "category" | "channels
 };
 
 /** The form holds these. A copy must not share the original's group, which a pause or a cancellation applies to. */
-const NOT_COPIED = [
-  "class",
-  "category",
-  "channels",
-  "app",
-  "brand",
-  "template",
-  "data",
-  "group",
-  "expires_at",
-  "send_at",
-];
+const NOT_COPIED = ["class", "category", "channels", "app", "brand", "template", "data", "group", "expires_at"];
 const MINUTES_BY_UNIT: Record<string, number> = { s: 1 / 60, m: 1, h: 60, d: 1440 };
 
 const canonical = (value: unknown): string =>

@@ -17,8 +17,7 @@ export const hasBlockedImages = (html: string): boolean =>
   /(\s(src|background)\s*=|url\()\s*["']?(https?:|cid:|\/\/)/i.test(html);
 
 /** Belfry's own pixel would count the view as an open by the recipient. */
-const withoutOpenPixel = (html: string): string =>
-  html.replace(/(\/u\/|&#x2f;u&#x2f;)[\w-]+(\/|&#x2f;)open\b/gi, "/u/none");
+const withoutOpenPixel = (html: string): string => html.replace(/https?:[^\s"'<>()]*\/u\/[\w-]+\/open\b/gi, "data:,");
 
 /** The source of the frame. Its policy comes first, and nothing in the email can loosen it. */
 export function frameSource(html: string, loadsImages: boolean): string {
