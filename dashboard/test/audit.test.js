@@ -45,3 +45,9 @@ test("a value cannot pass for another field", () => {
   const entry = `POST /v1/pauses in default/live name=${JSON.stringify(name)} what="group"`;
   assert.equal(describeAction(entry, 201), `Paused group ${name}`);
 });
+
+test("a dry run is not reported as done, and a value cannot pass for one", () => {
+  const publish = "POST /v1/templates/sale/publish in default/live";
+  assert.equal(describeAction(`${publish} dry_run=true`, 200), "Checked what it would do to publish template sale");
+  assert.equal(describeAction(`${publish} name="a dry_run=true b"`, 200), "Published template sale");
+});

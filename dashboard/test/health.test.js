@@ -25,6 +25,7 @@ const HEALTHY = {
   nodes: [NODE],
   orders: {},
   providers: { mail: "email" },
+  stand_ins: {},
   pauses: [],
 };
 
@@ -77,4 +78,11 @@ test("nodes are not reported missing while the store is unavailable", () => {
 test("a store's finding is an issue for a day", () => {
   assert.deepEqual(issuesOf({ findings: ["possibly lost until 2026-06-14 13:00:00 UTC"] }), ["danger nodes"]);
   assert.deepEqual(issuesOf({ findings: ["possibly lost until 2026-06-14 11:00:00 UTC"] }), []);
+});
+
+test("a provider whose latest calls all failed is an outage, even with its circuit closed", () => {
+  const lanes = [{ provider: "mail", waiting: 29, oldest_due: NOW }];
+  const withCalls = (calls) => issuesOf({ lanes, nodes: [{ ...NODE, latest_calls: { mail: calls } }] });
+  assert.deepEqual(withCalls({ accepted_at: NOW - 9000, failed_at: NOW, failures: 63 }), ["danger providers"]);
+  assert.deepEqual(withCalls({ accepted_at: NOW, failed_at: NOW - 9000, failures: 0 }), []);
 });

@@ -82,7 +82,9 @@ async fn only_operators_see_subjects_and_never_those_of_login_codes() {
     let templated_id = send_and_get_id(&app, "b", &shipped_email("receipt", 7)).await;
     let login_code_id = send_and_get_id(&app, "c", &inline_email("code", "Your code is 123456")).await;
     let request = json!({"ids": [inline_id, templated_id, login_code_id]});
-    assert_eq!(app.sign_in(Role::Support).await.post_status(CONTENT_PATH, request.clone()).await, 403);
+    assert_eq!(app.sign_in(Role::Manager).await.post_status(CONTENT_PATH, request.clone()).await, 403);
+    let for_support = app.sign_in(Role::Support).await.post(CONTENT_PATH, request.clone()).await;
+    assert_eq!(for_support["data"][&inline_id], json!({"to": null, "name": null, "subject": null, "hidden": null}));
     let operator = app.sign_in(Role::Operator).await;
     let content = operator.post(CONTENT_PATH, request.clone()).await["data"].take();
     assert_eq!(

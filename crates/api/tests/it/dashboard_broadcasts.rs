@@ -1,11 +1,16 @@
 //! Creating a broadcast from a dashboard session, and counting the rows that a pause holds.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use belfry_admin::users::Role;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _};
+use belfry_core::ports::clock::Clock as _;
+use belfry_request::instant;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::broadcasts::{CSV, audience_csv, broadcast_request};
+use crate::broadcasts::{CSV, audience_csv, broadcast_request, start_fan_out, wait_for_state};
 use crate::test_app::{ALL_PERMISSIONS, api_key_record};
 use crate::test_dashboard::{User, dashboard_app};
 
@@ -84,4 +89,33 @@ async fn api_keys_are_shown_by_name() {
     let request = json!({"ids": [key.id, "key_000000000000", "launch"]});
     let names = app.sign_in(Role::Viewer).await.post("/admin/api/names", request).await["names"].take();
     assert_eq!((names.as_object().unwrap().len(), &names[&key.id]), (1, &json!("Checkout")));
+}
+
+#[tokio::test]
+async fn a_broadcast_is_moved_until_it_begins_and_still_shows_its_message_afterwards() {
+    let app = dashboard_app().await;
+    let manager = app.sign_in(Role::Manager).await;
+    let id = create_with_audience(&manager, 4).await;
+    let path = format!("/v1/broadcasts/{id}");
+    let admin_path = |command: &str| format!("/admin/api/broadcasts/{id}/{command}");
+    let in_minutes = |minutes: u64| instant::rfc3339(app.clock.now().plus(Duration::from_secs(minutes * 60)));
+    let move_to = async |time: &str| manager.post_status(&admin_path("time"), json!({"starts_at": time})).await;
+    assert_eq!(move_to(&in_minutes(60)).await, 200);
+    manager.post(&format!("{path}/start"), json!({})).await;
+    let new_time = in_minutes(5);
+    assert_eq!(move_to(&new_time).await, 200);
+    assert_eq!(move_to("2001-01-01T00:00:00Z").await, 422);
+    assert_eq!(move_to(&in_minutes(91 * 24 * 60)).await, 422);
+    let support = app.sign_in(Role::Support).await;
+    assert_eq!(support.post_status(&admin_path("time"), json!({"starts_at": new_time})).await, 403);
+    assert_eq!(manager.get(&path).await["starts_at"], new_time);
+
+    app.clock.advance(Duration::from_secs(5 * 60));
+    let tasks = Arc::default();
+    let _supervisor = start_fan_out(&app, &tasks);
+    assert_eq!(wait_for_state(&app, &path, "done").await["progress"]["accepted"], 4);
+    assert_eq!(move_to(&in_minutes(60)).await, 409);
+    assert_eq!(manager.get(&admin_path("setup")).await, json!({"request": broadcast_request(), "recipients": null}));
+    let message = manager.get(&admin_path("message")).await["data"][0]["message"].take();
+    assert_eq!((&message["subject"], &message["to"][0]["email"]), (&json!("Sale"), &json!("c…@example.com")));
 }

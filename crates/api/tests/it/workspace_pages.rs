@@ -164,3 +164,18 @@ async fn a_placeholder_in_a_title_is_shown_as_written() {
     let page = visit(&tracker.app, Method::GET, &tracker.link("north", "mentions").await, None).await.text;
     assert!(page.contains("Stop sending “By {sender}”"), "{page}");
 }
+
+#[tokio::test]
+async fn a_class_whose_switches_are_all_off_has_no_button_to_turn_it_off() {
+    let tracker = Tracker::new().await;
+    let path = tracker.link("north", "mentions").await + "/preferences";
+    let offers_button = async || {
+        visit(&tracker.app, Method::GET, &path, None).await.text.contains(r#"name="class_off" value="marketing""#)
+    };
+    assert!(offers_button().await);
+    let page = visit(&tracker.app, Method::GET, &path, None).await.text;
+    let switches = page.split(r#"name="shown" value=""#).skip(1).filter_map(|rest| rest.split('"').next());
+    let form = Vec::from_iter(switches.map(|switch| format!("shown={}", switch.replace("&#x2f;", "/")))).join("&");
+    assert!(submit(&tracker, &path, &form).await.contains("Saved."));
+    assert!(!offers_button().await);
+}

@@ -258,6 +258,16 @@ fn the_reason_mentions_a_possible_duplicate_only_when_there_may_be_one() {
 }
 
 #[test]
+fn an_opened_or_clicked_email_is_not_described_as_unconfirmed() {
+    let accepted = Outcome::Accepted { provider_ref: None, reason: Reason::new(ReasonCode::Ok) };
+    let mut delivery = apply_outcomes(DuplicateProtection::None, &[accepted]);
+    delivery.opened_at = Some(belfry_domain::UnixMs(1));
+    assert_eq!(delivery.explain_state(), "It arrived: it was opened.");
+    delivery.clicked_at = delivery.opened_at;
+    assert_eq!(delivery.explain_state(), "It arrived: a link in it was clicked.");
+}
+
+#[test]
 fn a_message_in_an_outbox_of_any_name_is_not_described_as_accepted_by_a_provider() {
     for (id, expected) in [
         ("outbox-17", "Stored in the outbox; nothing was sent."),

@@ -273,3 +273,17 @@ fn a_local_send_time_is_resolved_per_time_zone() {
     assert_eq!(utc_hour(Some("Asia/Tokyo")), Some(0));
     assert_eq!(utc_hour(Some("No/Where")), Some(8), "an invalid time zone falls back to the default");
 }
+
+#[test]
+fn a_broadcast_can_be_moved_until_a_worker_takes_it_on() {
+    let later = |millis| UnixMs(NOW.0 + millis);
+    let scheduled =
+        ready(BroadcastPlan { starts_at: Some(later(1000)), ..BroadcastPlan::default() }, 2).start(NOW).unwrap();
+    let moved = scheduled.reschedule(later(5000), NOW).unwrap();
+    assert_eq!((moved.state, moved.rev), (BroadcastState::Running, scheduled.rev + 1));
+    assert!(!moved.is_due(later(4999)) && moved.is_due(later(5000)));
+    let begun = moved.take_over("node-1").apply_step(progress(10, 1, 0), later(5000));
+    assert_eq!(begun.reschedule(later(9000), later(5001)), Err(BroadcastError::Begun));
+    let done = begun.apply_step(progress(10, 2, 0), later(5002));
+    assert_eq!(done.reschedule(later(9000), later(5003)), Err(BroadcastError::Finished));
+}
