@@ -46,11 +46,14 @@ async function reviews(stage) {
 
 async function countsResults(stage) {
   const { page, sees, click } = stage;
-  for (const figure of ["Sent 2", "Missed 1", "Waiting 0"])
-    await page.locator(".stat", { hasText: figure }).waitFor();
+  const results = page.getByRole("region", { name: "Results" });
+  for (const figure of ["Sent 2", "Missed 1", "Opened – Not tracked", "Clicked – Not tracked", "Unsubscribed 0%"])
+    await results.locator(".stat", { hasText: figure }).waitFor();
   assert.equal(mailServer.messages.findLast(({ to }) => to.startsWith("bob")).subject, "Hello there");
-  for (const figure of ["Opened Not tracked", "Clicked Not tracked", "Unsubscribed 0"])
-    await page.getByRole("list", { name: "Funnel" }).locator("li", { hasText: figure }).waitFor();
+  assert.doesNotMatch(await results.innerText(), /Delivered/, "SMTP confirms no delivery");
+  await sees("From a file.");
+  await click("Advanced");
+  await page.locator(".stat", { hasText: "Messages created 3" }).waitFor();
   await checkScreen(stage, "broadcast-results");
   await click("View failures");
   await page.getByRole("heading", { name: "Activity" }).waitFor();

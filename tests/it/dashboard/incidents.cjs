@@ -33,7 +33,8 @@ require("./stage.cjs")(async ({ page, api, send, apns, broker, redis, pushes, un
 
   // The key of APNs is dead. Case 23: what waits cannot be sent again.
   await open(`notification/${pushes[0]}`);
-  await sees("already in flight");
+  await sees("ios is stopped");
+  assert.equal(await page.getByRole("button", { name: "Send again" }).count(), 0);
   await open("overview");
   await click("ios is stopped");
   await sees("the credentials were rejected");

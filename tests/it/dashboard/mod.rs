@@ -3,6 +3,7 @@
 
 mod outcomes;
 pub mod session;
+mod support_access;
 
 use std::process::Command;
 
@@ -106,6 +107,26 @@ fn an_event_that_sent_nothing_is_explained_found_and_tried_again() {
 #[test]
 fn a_broadcast_is_reviewed_and_its_results_are_counted() {
     run_browser_script("broadcast-results", "sqlite");
+}
+
+#[test]
+fn a_broadcast_is_scheduled_shown_moved_and_duplicated() {
+    run_browser_script("scheduling", "sqlite");
+}
+
+#[test]
+fn an_operator_finishes_an_outage_from_the_overview() {
+    run_browser_script("outage", "redis");
+}
+
+#[test]
+fn support_finds_a_person_and_reads_and_corrects_only_what_an_admin_allows() {
+    run_browser_script("support", "sqlite");
+}
+
+#[test]
+fn a_file_of_recipients_is_imported_after_its_questions_are_answered() {
+    run_browser_script("import", "sqlite");
 }
 
 #[test]

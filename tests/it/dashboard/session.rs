@@ -31,13 +31,23 @@ impl<'a> Session<'a> {
     }
 
     pub fn call(&self, method: &str, endpoint: &str, owner: &str) -> Value {
-        let request = self
-            .server
+        let request = self.request(method, endpoint, owner);
+        self.server.runtime.block_on(async { request.send().await?.error_for_status()?.json().await }).unwrap()
+    }
+
+    /// Returns `null` for an empty response.
+    pub fn post(&self, endpoint: &str, body: &Value) -> Value {
+        let request = self.request("POST", endpoint, "default/live").json(body);
+        let text = self.server.runtime.block_on(async { request.send().await?.error_for_status()?.text().await });
+        serde_json::from_str(&text.unwrap()).unwrap_or_default()
+    }
+
+    fn request(&self, method: &str, endpoint: &str, owner: &str) -> reqwest::RequestBuilder {
+        self.server
             .request(method, &format!("/admin/api/{endpoint}"))
             .header("cookie", &self.cookie)
             .header("belfry-csrf", &self.csrf_token)
             .header("belfry-owner", owner)
-            .header("belfry-why", "a test");
-        self.server.runtime.block_on(async { request.send().await?.error_for_status()?.json().await }).unwrap()
+            .header("belfry-why", "a test")
     }
 }

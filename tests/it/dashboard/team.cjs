@@ -79,7 +79,7 @@ async function opensOnlyTheirOwnTest({ page, open, click, act, sees, twice, pict
   await picture("own-test");
   await open(`notification/${twice}`);
   await sees("Email to b…@example.com");
-  assert.equal(await page.getByRole("button", { name: "Show content" }).count(), 0);
+  assert(await page.getByRole("button", { name: "Show content" }).isDisabled());
 
   await open("outbox");
   await sees("Your role can open only your own tests");

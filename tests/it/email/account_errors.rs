@@ -96,6 +96,17 @@ fn a_healthy_second_provider_gets_every_email() {
 }
 
 #[test]
+fn adding_another_provider_leaves_the_circuit_open() {
+    let relays = RelayFixture::start(refusing_script(SmtpStage::Data, "550 5.4.5 Daily limit"), &["main"]);
+    relays.send_receipt_emails(5);
+    let check = relays.wait_for_readiness_check("circuit");
+    let spare = json!({"kind": "smtp", "url": "smtp://127.0.0.1:1", "from": "shop@example.com"});
+    relays.server.put("/v1/settings/providers/spare", &spare);
+    assert_eq!(relays.readiness_details("circuit"), [check]);
+    assert!(relays.server.metrics().contains("belfry_circuit_open{provider=\"main\"} 1"));
+}
+
+#[test]
 fn without_a_second_provider_emails_wait_for_the_quota() {
     let relays = RelayFixture::start(refusing_script(SmtpStage::Data, "550 5.4.5 Daily limit"), &["main"]);
     let ids = relays.send_receipt_emails(10);
