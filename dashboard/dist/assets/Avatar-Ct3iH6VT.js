@@ -1,1 +1,0 @@
-import{Nn as e,Sn as t,Vn as n,dr as r,or as i,qn as a,ur as o,wn as s,yn as c}from"../app.js";var l=s(`<span aria-hidden="true" class="svelte-1xsx90x"> </span>`);function u(s,u){r(u,!0);let d=i(()=>(u.name.match(/(?<!\S)[\p{L}\p{N}]/gu)??[`?`]).slice(0,2).join(``));var f=l(),p=a(f,!0);n(()=>c(p,e(d))),t(s,f),o()}export{u as t};

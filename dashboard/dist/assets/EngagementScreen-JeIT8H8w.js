@@ -1,1 +1,0 @@
-import{Jn as e,Kn as t,Sn as n,h as r,wn as i}from"../app.js";import"./Dialogs-bl4dqBzT.js";import{t as a}from"./Engagement-DbXZQ2eC.js";var o=i(`<!> <!>`,1);function s(i){var s=o(),c=t(s);r(c,{});var l=e(c,2);a(l,{}),n(i,s)}export{s as default};

@@ -1,1 +1,0 @@
-import{at as e,st as t,tt as n}from"../app.js";import{Fa as r}from"./Overview-SCpLJK0y.js";var i=new Map;function a(r){let a=n();i.set(a,r),t(e(`recipient`,a))}var o=async e=>e.startsWith(`ntf_`)?(await r(e))?.recipient:i.get(e);export{o as n,a as t};
