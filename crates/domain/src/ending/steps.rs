@@ -36,6 +36,8 @@ pub fn unsent_steps<'w>(
     has_withdrawn_message: bool,
 ) -> Vec<UnsentStep<'w>> {
     let tried_sends = || runs.iter().flat_map(|(workflow, state)| tried_sends(workflow, state));
+    let has_withdrawn_message =
+        has_withdrawn_message || runs.iter().any(|(workflow, state)| was_cancelled_before_a_send(workflow, state));
     let mut steps = Vec::new();
     for (run_index, (workflow, state)) in runs.iter().enumerate() {
         for (step, send) in workflow.sends().filter(|(step, _)| state.inherited_from(*step).is_none()) {
@@ -80,6 +82,11 @@ fn tried_sends<'w>(workflow: &'w Workflow, state: &RunState) -> impl Iterator<It
         None => has_failed && step >= state.next_step(),
     };
     workflow.sends().filter_map(move |(step, send)| is_tried(step).then_some(send))
+}
+
+/// That send could have reached the person. It may even have, if a crash kept the run from recording it.
+fn was_cancelled_before_a_send(workflow: &Workflow, state: &RunState) -> bool {
+    state.end() == Some(RunEnd::Cancelled) && workflow.sends().any(|(step, _)| step >= state.next_step())
 }
 
 fn is_push(send: &SendStep) -> bool {
