@@ -42,6 +42,7 @@ enum Event {
     Suspension {
         stops_clock: bool,
     },
+    /// The provider becomes slow, so that the page lasts, and every message is cancelled.
     Cancellation,
     /// The provider becomes slow, and everyone is blocked.
     Block,
@@ -64,7 +65,7 @@ impl Event {
     fn grace_period(self) -> Option<Duration> {
         match self {
             Self::Crash | Self::Suspension { .. } => None,
-            Self::Cancellation => Some(max_time_after_turn(RESPONSE_TIME)),
+            Self::Cancellation => Some(max_time_after_turn(RESPONSE_TIME + EXTRA_RESPONSE_TIME)),
             Self::Block => Some(MAX_PAGE_AGE + max_time_after_turn(RESPONSE_TIME + EXTRA_RESPONSE_TIME)),
         }
     }
@@ -77,6 +78,7 @@ impl Event {
             Self::Crash => sim.schedule_crash(1, sim.poll_count(1) + 1 + sim.random_below(20)),
             Self::Suspension { stops_clock } => sim.suspend(1, LEASE_DURATION * 4, stops_clock),
             Self::Cancellation => {
+                run.world.observations().extra_latency = EXTRA_RESPONSE_TIME;
                 for id in acknowledged_ids.into_values() {
                     run.cancel(id).await;
                 }
