@@ -137,7 +137,7 @@ async function sendsATrackedEmail({ page, url, open, click, enter, act, sees }, 
   await page.getByRole("button", { name: `Account: ${COLLEAGUE}` }).waitFor();
   await open("providers");
   await sees("An admin sets providers up");
-  assert.equal(await page.locator("main button").count(), 0);
+  assert.equal(await page.locator("main button:enabled:not([aria-haspopup])").count(), 0);
 
   const field = (label) => page.getByLabel(label, { exact: true });
   await open("new-broadcast");

@@ -49,7 +49,7 @@ async function switchesFromTheBanner(stage, unconfirmed) {
   const { page, open, send, until, confirm, sees } = stage;
   await open("overview");
   await issueOf(page).getByText(/Provider primary is (failing|stopped).* 4 messages are waiting/).waitFor();
-  await page.locator(".stat", { hasText: /Waiting\s*10/ }).waitFor();
+  await page.locator(".stat", { hasText: "10 for a provider that is down" }).waitFor();
   await checkScreen(stage, "overview-outage");
   await issueOf(page).getByRole("button", { name: "Switch to backup" }).click();
   const dialog = page.locator("dialog[open]");

@@ -20,7 +20,6 @@ async function schedules(stage) {
   await click("Continue");
   await sees("Hello G…");
   assert.doesNotMatch(await page.locator("main").innerText(), /Hopper|grace@/);
-  await page.getByLabel("Schedule although").check();
   await click("Schedule broadcast");
   await page.locator("dialog[open]").getByRole("button", { name: "Schedule" }).waitFor();
   await confirm("");

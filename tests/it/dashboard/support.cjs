@@ -42,7 +42,7 @@ async function seesWhatTheRoleLacks(stage, id) {
   const { page, open, sees } = stage;
   const assertLocked = async (name) => assert(await page.getByRole("button", { name }).isDisabled(), name);
   await assertLocked("Edit profile · Operator role");
-  await assertLocked("Erase data · Admin role");
+  await assertLocked("Erase · Admin role");
   await checkScreen(stage, "recipient-as-support");
   await open(`notification/${id}`);
   await assertLocked("Show content · Operator role");

@@ -25,7 +25,7 @@ async fn store_marked_records(app: &TestApp) -> Vec<String> {
     author.ok("PUT recipients/u1", profile).await;
     author.ok("POST topics/news/subscribers", json!({"add": ["u1"]})).await;
     author.ok("POST suppressions", json!({"channel": "email", "address": ADDRESS.replace(".com", ".org")})).await;
-    author.publish_note("Dear {{ belfry.recipient.name }}, hello.").await;
+    author.publish_note("Hello").await;
 
     let mut ids = Vec::from(["note", "w", "24h", "outbox", "email"].map(String::from));
     let direct = json!({"class": "receipt", "to": {"recipient": "u1"}, "channels": ["email"],
@@ -37,21 +37,26 @@ async fn store_marked_records(app: &TestApp) -> Vec<String> {
     }
 
     author.ok("PUT workflows/w", note_after(&json!({"name": "gate", "throttle": {"window": "1m"}}))).await;
-    let trigger = author.ok("POST workflows/w/trigger", json!({"to": ["u1"], "data": {"about": SUBJECT}})).await;
+    let trigger =
+        author.ok("POST workflows/w/trigger", json!({"to": {"recipients": ["u1"]}, "data": {"about": SUBJECT}})).await;
     run_until_idle(&app.workflows.worker).await.unwrap();
     let runs = author.get(&format!("triggers/{}/runs", id_of(&trigger))).await;
     ids.extend([id_of(&trigger), id_of(&runs["data"][0])]);
 
     let operator = app.sign_in_as("olga", Role::Operator).await;
     let by_rule = json!({"recipients": {"if": "recipient.attributes.plan == 'pro'"}}).to_string();
-    let by_file = format!("email,name\n{ADDRESS},{NAME}\n{ADDRESS} x,{NAME}\n");
+    let by_file = format!("email,order\n{ADDRESS},{NAME}\n{ADDRESS} x,{NAME}\n");
     for (content_type, audience) in [("application/json", by_rule), ("text/csv", by_file)] {
-        let request = json!({"name": "news", "notification": {"class": "marketing", "template": "note"}});
+        let notification = json!({"class": "marketing", "template": "order_shipped", "data": {"order": "7"}});
+        let request = json!({"name": "news", "notification": notification});
         let create = operator.request(Method::POST, "/v1/broadcasts").idempotency_key(content_type);
         let id = id_of(&create.json(&request).send().await.json());
-        let upload = operator.request(Method::PUT, &format!("/v1/broadcasts/{id}/audience"));
-        let response = upload.header("content-type", content_type).body(audience).send().await;
+        let mut upload = operator.request(Method::PUT, &format!("/v1/broadcasts/{id}/audience"));
+        upload.builder = upload.builder.header("content-type", content_type).body(audience);
+        let response = upload.send().await;
         assert_eq!(response.json()["broadcast"]["rows"], 1, "{}", response.text);
+        let sample = operator.post(&format!("/admin/api/broadcasts/{id}/sample"), json!({})).await;
+        assert_eq!(sample["data"][0]["message"]["to"][0]["email"], ADDRESS, "{sample}");
         ids.push(id);
     }
     let link = operator.post("/admin/api/recipient", json!({"recipient": "u1"})).await["link"].take();

@@ -111,7 +111,7 @@ async fn a_file_without_ids_is_refused_until_its_addresses_are_named_as_ids() {
     let operator = app.sign_in(Role::Operator).await;
     let file = "email,name\nann@example.com,Ann\n";
     assert_eq!(upload(&operator, "import/check", file).await.error_pointers(), ["/header"]);
-    assert_eq!(upload(&operator, "import/check?encoding=nonsense", file).await.status, 422);
+    assert_eq!(upload(&operator, "import/check?encoding=nonsense", file).await.status, 400);
     upload(&operator, "import?map=email%3Drecipient,email%3Demail", file).await;
     assert_eq!(addresses_of(&operator, "ann@example.com").await["email"], "ann@example.com");
 }

@@ -1,10 +1,11 @@
 //! What an admin can allow the support role.
 
 use belfry_admin::users::Role;
+use belfry_domain::Class;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::test_app::TestApp;
+use crate::test_app::{TestApp, TestAppOptions};
 use crate::test_dashboard::dashboard_app;
 
 const PATH: &str = "/admin/api/support-access";
@@ -26,7 +27,10 @@ fn switches(reveal: bool, edit_profiles: bool) -> Value {
 
 #[tokio::test]
 async fn support_reveals_a_message_only_once_allowed_with_a_reason_and_never_a_code() {
-    let app = dashboard_app().await;
+    let mut options = TestAppOptions { dashboard: true, ..TestAppOptions::default() };
+    let security = Class { name: "security".into(), ..options.policy.classes["receipt"].clone() };
+    options.policy.classes.insert(security.name.clone(), security);
+    let app = TestApp::with_options(options).await;
     store_ann(&app).await;
     let admin = app.sign_in(Role::Admin).await;
     let support = app.sign_in(Role::Support).await;

@@ -25,8 +25,8 @@ async fn queued_by_class(app: &TestApp, key: &str) -> [bool; 3] {
     queued
 }
 
-const NOTHING_SENT_TEXT: &str = "An a…@example.com wird zurzeit nichts gesendet.";
-const REQUIRED_ONLY_TEXT: &str = "An a…@example.com geht zurzeit nur, was immer gesendet wird.";
+const NOTHING_SENT_TEXT: &str = "An <bdi>a…@example.com</bdi> wird zurzeit nichts gesendet.";
+const REQUIRED_ONLY_TEXT: &str = "An <bdi>a…@example.com</bdi> geht zurzeit nur, was immer gesendet wird.";
 const CATEGORY_BLOCKED_TEXT: &str = "„Angebote“ wird zurzeit nicht an <bdi>a…@example.com</bdi> gesendet.";
 
 #[tokio::test]
