@@ -142,7 +142,7 @@ async function showsARecipient(stage) {
   await act("Remove");
   await page.getByText("Suppressed addresses").waitFor({ state: "detached" });
   await page.reload();
-  await sees("This link has expired");
+  await sees("k…@example.com");
 }
 
 async function blocksAndUnblocks(stage) {

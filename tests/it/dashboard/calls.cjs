@@ -322,7 +322,7 @@ async function reviewGreetsByNameAndExplainsImages(stage) {
   await page.getByLabel("Audience file").setInputFiles({ name: "people.csv", mimeType: "text/csv", buffer });
   await sees("1 row read");
   await click("Continue");
-  await sees("The dashboard loads no images");
+  await sees("Load images");
   const images = page.frameLocator("iframe").locator("img");
   await until("both placeholders are shown", () =>
     images.evaluateAll((all) => all.filter(({ naturalWidth }) => naturalWidth).length === 2),

@@ -403,7 +403,7 @@ async function brandFieldsStayText({ page, api, open, sees, until }, strings) {
 
   await open("brands/x0");
   await source("Logo URL").fill(`https://${otherHost.address}/logo.png`);
-  await previews("does not load images from other hosts");
+  await previews("Load images");
   await source("Custom data").fill(JSON.stringify({ [strings[20]]: strings.slice(20, 60) }));
   for (const batch of inBatches(strings, 12)) {
     await source("Name").fill(batch[0]);

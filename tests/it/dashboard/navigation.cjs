@@ -128,8 +128,10 @@ async function viewerSeesOnlyWhatTheRoleAllows(stage) {
   await sees("You do not have access");
   await open("providers");
   await sees("Circuit open");
-  assert.equal(await page.locator("main button").count(), 0);
-  assert.equal(await page.getByRole("link", { name: "Recipients" }).count(), 0);
+  assert.equal(await page.locator("main button:enabled:not([aria-haspopup])").count(), 0);
+  assert(await page.getByRole("button", { name: "Retry now · Operator role" }).isDisabled());
+  await click("Recipients");
+  await showsScreen(page, "Topics");
   await click("Settings");
   await showsScreen(page, "Nodes and store");
   await page.keyboard.press("Control+k");

@@ -21,6 +21,7 @@ async function uploadAndSendCanary(stage) {
   await click("New broadcast");
   await field(page, "Name").fill("Spring shipment");
   await field(page, "Template").selectOption("order_shipped");
+  await click("Advanced");
   await page.getByLabel("Data for all rows").fill("{");
   await sees("This is not a valid JSON object.");
   await page.getByLabel("Data for all rows").fill(JSON.stringify(ORDER));
@@ -85,7 +86,7 @@ async function pauseAndResume(stage, id) {
   await open(`broadcast/${id}`);
   await sees("holds this broadcast's queued messages");
   await act("Send to the rest");
-  await sees("45 of 45 rows processed");
+  await page.locator(".stat", { hasText: "Waiting 42" }).waitFor();
   await page.getByText("Ended", { exact: true }).waitFor();
   await hasStatus(page, "On hold");
   assert.equal((await sentOf(api, id)).length, 3, "the pause holds the rest");
@@ -123,7 +124,7 @@ async function scheduleForTopicAndStop(stage) {
   // A draft that has its audience reopens at the last step.
   await open("broadcasts");
   await click("Product news");
-  await act("Start broadcast");
+  await act("Schedule broadcast");
   await hasStatus(page, "Scheduled");
   await act(/^Pause$/);
   await hasStatus(page, "Paused");
@@ -200,6 +201,7 @@ async function hostileText(stage) {
   await open("new-broadcast");
   await field(page, "Name").fill(name);
   await field(page, "Template").selectOption("hostile");
+  await stage.click("Advanced");
   await page.getByLabel("Data for all rows").fill(JSON.stringify({ title: subject, words: XSS_STRINGS.join("\n") }));
   await field(page, "Trial size").fill("1");
   await click("Continue");
@@ -278,11 +280,16 @@ async function viewerCannotAct(stage) {
   await open("broadcasts");
   await checkScreen(stage, "broadcast-list");
   await switchToNewUser(stage, "vic", "viewer");
+  const usable = ":not(:disabled, [aria-haspopup])";
   for (const screen of ["broadcasts", "schedules", "pauses"]) {
     await open(screen);
     await page.locator("tbody tr").first().waitFor();
-    assert.deepEqual(await page.locator("main :is(table button, .page-header .button)").allInnerTexts(), [], screen);
+    assert.deepEqual(await page.locator(`main :is(table button, .page-header .button)${usable}`).allInnerTexts(), [], screen);
   }
+  await open("broadcasts");
+  await page.getByRole("button", { name: "Actions for" }).first().click();
+  await page.getByRole("menuitem", { name: "Duplicate Product manager role", disabled: true }).waitFor();
+  await page.keyboard.press("Escape");
   await open("new-broadcast");
   await sees("You do not have access");
 }

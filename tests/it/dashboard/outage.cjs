@@ -33,20 +33,17 @@ const sms = (text, className = "transactional") => ({
 });
 const issueOf = (page) => page.getByRole("list", { name: "Needs attention" }).locator("li", { hasText: "primary" }).first();
 
-/** Returns the texts that have had a call, so that they may have arrived. */
-async function beginsTheOutage({ api, send, until }) {
-  const texts = ["a", "b", "c", "d"];
-  for (const text of texts) {
-    const id = await send(sms(text));
-    const read = async () => (await api("GET", `/v1/notifications/${id}`)).deliveries[0];
-    await until("its call has failed", async () => gateway.failed.includes(text) && (await read()).state !== "sending");
-  }
-  await send(sms("at most once", "marketing"));
-  return texts;
+async function sendAndAwaitItsCall({ api, send, until }, text, className) {
+  const id = await send(sms(text, className));
+  const read = async () => (await api("GET", `/v1/notifications/${id}`)).deliveries[0];
+  await until("its call has ended", async () => {
+    const { attempts, state } = await read();
+    return attempts > 0 && state !== "sending";
+  });
 }
 
-async function switchesFromTheBanner(stage, unconfirmed) {
-  const { page, open, send, until, confirm, sees } = stage;
+async function switchesFromTheBanner(stage) {
+  const { page, open, until, confirm, sees } = stage;
   await open("overview");
   await issueOf(page).getByText(/Provider primary is (failing|stopped).* 4 messages are waiting/).waitFor();
   await page.locator(".stat", { hasText: "10 for a provider that is down" }).waitFor();
@@ -58,16 +55,22 @@ async function switchesFromTheBanner(stage, unconfirmed) {
   await confirm("the gateway is down");
   await sees("primary is diverted");
 
-  await send(sms("new"));
-  await until("a new message goes through the backup", () => gateway.accepted.includes("backup new"));
-  assert.deepEqual(gateway.accepted, ["backup new"], "what may have arrived stays");
+  // The order takes seconds to reach the worker, and the calls until then fail too.
+  let count = 0;
+  await until("a new message goes through the backup", async () => {
+    const text = `new ${count++}`;
+    await sendAndAwaitItsCall(stage, text);
+    return gateway.accepted.includes(`backup ${text}`);
+  });
+  assert.equal(gateway.accepted.length, 1, "what may have arrived stays");
 
+  const unconfirmed = gateway.failed.filter((text) => text !== "at most once");
   await issueOf(page).getByRole("button", { name: "Move the waiting messages" }).click();
-  await dialog.getByLabel("Also move the 4 messages that may have arrived").check();
+  await dialog.getByLabel(`Also move the ${unconfirmed.length} messages that may have arrived`).check();
   await confirm("a duplicate is better than nothing");
-  // Their next retry is an hour away.
+  // Their own retry is up to an hour away.
   await until("they have moved", () => gateway.accepted.length === 1 + unconfirmed.length);
-  assert.deepEqual(gateway.accepted.toSorted(), [...unconfirmed, "new"].map((text) => `backup ${text}`));
+  assert.deepEqual(gateway.accepted.slice(1).toSorted(), unconfirmed.map((text) => `backup ${text}`).toSorted());
 }
 
 async function returnsToThePrimary({ page, open, send, until, choose, confirm }) {
@@ -87,8 +90,9 @@ async function returnsToThePrimary({ page, open, send, until, choose, confirm })
 }
 
 require("./stage.cjs")(async (stage) => {
-  const unconfirmed = await beginsTheOutage(stage);
+  await sendAndAwaitItsCall(stage, "at most once", "marketing");
+  for (const text of ["a", "b", "c", "d"]) await sendAndAwaitItsCall(stage, text);
   await switchToNewUser(stage, "otto", "operator");
-  await switchesFromTheBanner(stage, unconfirmed);
+  await switchesFromTheBanner(stage);
   await returnsToThePrimary(stage);
 }, settings);

@@ -160,8 +160,8 @@ async function broadcasts(stage) {
   const received = async (id) => (await api("GET", `/v1/outbox?to=${id}@example.com`)).messages.length;
   for (const id of ["x", "t1", "t2"]) await until(`it is sent to ${id}`, () => received(id));
   assert.deepEqual([await received("w"), await received("u")], [0, 0]);
-  await sees("Messages created");
-  assert.equal(await page.getByRole("button", { name: "Stop…" }).count(), 0);
+  await sees("Results");
+  assert(await page.getByRole("button", { name: "Stop…" }).isDisabled());
 }
 
 async function greetsTheUsersOfOneApp(stage) {
@@ -181,6 +181,7 @@ async function greetsTheUsersOfOneApp(stage) {
   await open("new-broadcast");
   await field("Name").fill("Offer");
   await page.getByRole("checkbox", { name: "Push" }).check();
+  await click("Advanced");
   await field("App (optional)").fill("shop");
   await field("Template").selectOption("offer");
   await stage.picture("one-app-message");
@@ -279,8 +280,7 @@ async function announcesToSomeRecipients(stage) {
     return messages.length && messages;
   });
   assert.match(JSON.stringify(message), /Hello Buyer 5/);
-  const sent = page.getByRole("list", { name: "Funnel" }).getByRole("listitem").first();
-  await sent.getByText("5", { exact: true }).waitFor();
+  await page.getByRole("region", { name: "Results" }).locator(".stat", { hasText: "Sent 5" }).waitFor();
   await checkScreen(stage, "announcement-funnel");
 }
 
