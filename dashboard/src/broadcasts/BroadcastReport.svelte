@@ -64,7 +64,7 @@
     {/if}
   </Card>
 {/if}
-<div class="split">
+<div class="split overview">
   {#if can("broadcast")}
     <Sample title="Message" load={() => renderMaskedSample(id)} empty="No message is on record" />
   {:else}<Card title="Message">
@@ -94,5 +94,11 @@
   }
   .row {
     align-items: baseline;
+  }
+  /* In one column, the time and the audience come before the long message. */
+  @media (max-width: 1100px) {
+    .overview > :global(:last-child) {
+      order: -1;
+    }
   }
 </style>

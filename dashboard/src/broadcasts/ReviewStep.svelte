@@ -113,7 +113,7 @@
             <dd>{formatNumber(broadcast.bad_rows)}</dd>
           {/if}
           {#if result.connection_limit && connectionsMs >= Math.max(10_000, durationMs)}
-            {@const { provider, concurrent_calls } = result.connection_limit}
+            {const { provider, concurrent_calls } = $derived(result.connection_limit)}
             <dt>Sending takes</dt>
             <dd>
               About {formatDuration(connectionsMs)} on one node, if {provider} needs 100 ms for a message. Each node sends

@@ -12,6 +12,7 @@
   import TimeChart from "../ui/TimeChart.svelte";
   import Breakdown from "./Breakdown.svelte";
   import { DIMENSIONS, formatLatency, formatOutcomeRate, groupLabel, OUTCOMES } from "./labels";
+  import Waiting from "./Waiting.svelte";
 
   let { outcomes, marks }: { outcomes: Outcomes; marks: Mark[] } = $props();
 
@@ -27,6 +28,9 @@
   );
   const group = $derived(filter?.group ?? outcomes.all);
   const { totals } = $derived(group);
+  const latency = $derived(
+    totals.p95_ms === null ? "" : `Median ${formatLatency(totals.p50_ms)}, p95 ${formatLatency(totals.p95_ms)}.`,
+  );
   const axis = $derived({
     from: outcomes.from,
     stepMs: outcomes.step_ms,
@@ -50,16 +54,14 @@
       note={isUnconfirmed ? "No receipts" : (NOTES[value] ?? share)}
     />
   {/each}
-  <Stat
-    label="Median latency"
-    value={formatLatency(totals.p50_ms)}
-    note={totals.p95_ms === null ? "" : `p95 ${formatLatency(totals.p95_ms)}`}
-  />
+  <Waiting />
 </div>
 <div class="split">
   <Card
     title="Messages"
-    description="All tenants, in {router.environment}. Delivered means a receipt, a read, a click, or stored in an inbox."
+    description="All tenants, in {router.environment}. Delivered means a receipt, a read, a click, or stored in an inbox.{marks.length
+      ? ' Vertical lines mark the events listed below.'
+      : ''}"
   >
     <TimeChart
       label="Messages"
@@ -68,7 +70,7 @@
       {...axis}
     />
   </Card>
-  <Card title="Latency" description="Until a provider accepts the message.">
+  <Card title="Latency" description="Until a provider accepts the message. {latency}">
     <TimeChart
       label="Latency"
       series={[

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { countersBelow, sumCounters, withIntakeOf } from "../api/counters";
   import { currentRates } from "../api/live";
-  import { providerStatuses, type ProviderStatus } from "../providers/status";
+  import { providerStatuses } from "../providers/status";
   import { live } from "../shell/live.svelte";
   import { link, router } from "../shell/router.svelte";
   import Badge from "../ui/Badge.svelte";
@@ -26,9 +26,6 @@
   const rates = $derived(withIntakeOf(currentRates(live.snapshot), router.environment));
   const calls = $derived(sumCounters(recent, "call"));
   const accepted = $derived(providers.reduce((total, provider) => total + provider.accepted, 0));
-  const countWaiting = (list: ProviderStatus[]) => list.reduce((total, provider) => total + provider.waiting, 0);
-  const waiting = $derived(countWaiting(providers));
-  const blocked = $derived(countWaiting(providers.filter(({ circuit, isFailing }) => circuit || isFailing)));
   const intake = $derived(
     countersBelow(rates, "in")
       .slice(0, MAX_CLASSES)
@@ -54,13 +51,6 @@
       value="{formatNumber(sumCounters(rates, 'in'))}/s"
       note={intake.join(", ") || "Notifications"}
       href={link("activity")}
-    />
-    <Stat
-      label="Waiting"
-      value={formatNumber(waiting)}
-      note={blocked ? `${formatNumber(blocked)} for a provider that is down` : "Queued, postponed or scheduled"}
-      tone={blocked ? "danger" : undefined}
-      href={link("providers")}
     />
     <Stat
       label="Calls accepted"

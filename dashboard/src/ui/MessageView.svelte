@@ -54,7 +54,7 @@
       {/each}
     </dl>
     {#if message.html}
-      {const { html } = $derived(message)}
+      {const html = $derived(message.html ?? "")}
       <LoadImages {html} bind:isLoaded={() => loadedHtml === html, () => (loadedHtml = html)} />
       {#key loadedHtml}<iframe sandbox="" title="Email" srcdoc={frameSource(html, loadedHtml === html)}></iframe>{/key}
       <Disclosure label="Plain text"><pre>{message.text}</pre></Disclosure>
