@@ -7,7 +7,7 @@
   import Button from "./Button.svelte";
   import Callout from "./Callout.svelte";
   import Checkbox from "./Checkbox.svelte";
-  import { closeConfirmation, NO_REASON, pendingAction, type Action } from "./confirm.svelte";
+  import { closeConfirmation, NO_REASON, pendingAction, type Action, type ActionField } from "./confirm.svelte";
   import ErrorState from "./ErrorState.svelte";
   import Field from "./Field.svelte";
   import Modal from "./Modal.svelte";
@@ -21,6 +21,7 @@
   const action = untrack(() => props.action);
   const { owner } = router;
   const key = newIdempotencyKey();
+  const advancedFields = action.fields?.filter(({ isAdvanced }) => isAdvanced) ?? [];
   const impact = action.impact?.();
 
   let progress = $state("");
@@ -44,6 +45,15 @@
   }
 </script>
 
+{#snippet controls(fields: ActionField[])}
+  {#each fields as { options, optional, isAdvanced: _, ...field } (field.name)}
+    {#if options}
+      <SelectField label={field.label} hint={field.hint} name={field.name} value={field.value?.toString()} {options} />
+    {:else if field.type === "checkbox"}<Checkbox label={field.label} name={field.name} checked={false} />
+    {:else}<Field required={!optional} {...field} />{/if}
+  {/each}
+{/snippet}
+
 <Modal
   title={action.title ?? action.label}
   description={action.description}
@@ -58,18 +68,14 @@
         </Callout>
       </div>
     {/if}
-    {#each action.fields ?? [] as { options, optional, ...field } (field.name)}
-      {#if options}
-        <SelectField
-          label={field.label}
-          hint={field.hint}
-          name={field.name}
-          value={field.value?.toString()}
-          {options}
-        />
-      {:else if field.type === "checkbox"}<Checkbox label={field.label} name={field.name} checked={false} />
-      {:else}<Field required={!optional} {...field} />{/if}
-    {/each}
+    {@render controls(action.fields?.filter(({ isAdvanced }) => !isAdvanced) ?? [])}
+    {#if advancedFields.length}
+      <!-- Unlike a `Disclosure`, this keeps its fields in the form while it is closed. -->
+      <details>
+        <summary>More options</summary>
+        <div class="stack">{@render controls(advancedFields)}</div>
+      </details>
+    {/if}
     {@render action.content?.()}
     {#if !action.reason && !action.isLocal}
       <Field
@@ -95,6 +101,13 @@
 </Modal>
 
 <style>
+  summary {
+    font-size: var(--text-sm);
+    cursor: pointer;
+  }
+  details[open] summary {
+    margin-bottom: 12px;
+  }
   .buttons {
     flex-direction: row-reverse;
     margin-top: 4px;

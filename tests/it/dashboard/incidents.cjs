@@ -73,6 +73,7 @@ require("./stage.cjs")(async ({ page, api, send, apns, broker, redis, pushes, un
 
   await open("dead-letters");
   await click("Preview a redrive");
+  await page.getByText("More options").click();
   await enter("Dead letters per second", "5");
   await sees("Redrive of 1 out of 2");
   await act("Start");

@@ -1,8 +1,9 @@
 <script lang="ts">
   import CircleCheck from "@lucide/svelte/icons/circle-check";
   import RotateCw from "@lucide/svelte/icons/rotate-cw";
-  import { get, pagesOf, request, type Page } from "../../api/client";
+  import { get, request, type Page } from "../../api/client";
   import type { DeadLetter } from "../../api/events";
+  import { listActivity, MAX_IDS_PER_REQUEST } from "../../api/notifications";
   import { linkWithQuery, navigate, router, withQuery } from "../../shell/router.svelte";
   import ActionButton from "../../ui/ActionButton.svelte";
   import Badge from "../../ui/Badge.svelte";
@@ -17,6 +18,7 @@
   import StatusBadge from "../../ui/StatusBadge.svelte";
   import Time from "../../ui/Time.svelte";
   import { ACTIONS_COLUMN } from "../../ui/types";
+  import { recipientLabels } from "../labels";
   import NotificationPanel from "../NotificationPanel.svelte";
   import ReadEventButton from "./ReadEventButton.svelte";
   import RedriveCard from "./RedriveCard.svelte";
@@ -35,6 +37,19 @@
   );
   /** The latest one stays after it has finished, for its result. */
   const shownRedrives = $derived(redrives.value?.data.filter((redrive, index) => !index || !isFinished(redrive)) ?? []);
+
+  /** Adds to each delivery whom it was for, and its template. */
+  async function load(cursor?: string) {
+    const page = await get<Page<DeadLetter>>("/v1/dead-letters", { kind, cursor });
+    const refresh = page.data.flatMap(({ notification }) => notification ?? []).slice(0, MAX_IDS_PER_REQUEST);
+    const found = refresh.length ? (await listActivity({ refresh })).refreshed : [];
+    const data = page.data.map((letter) => {
+      const notification = found.find(({ id }) => id === letter.notification);
+      const about = notification && [...recipientLabels(notification), notification.template?.name];
+      return { ...letter, about: about?.filter(Boolean).join(" · ") };
+    });
+    return { ...page, data };
+  }
 </script>
 
 <PageHeader
@@ -61,7 +76,7 @@
 {#key kind}
   <PagedTable
     label="Dead letters"
-    load={pagesOf<DeadLetter>("/v1/dead-letters", { kind })}
+    {load}
     every={10}
     key={({ id }) => id}
     columns={[
@@ -74,7 +89,9 @@
   >
     {#snippet row(letter)}
       <td>
-        {#if letter.channel}{channelLabel(letter.channel)} delivery<small>{letter.class}</small>
+        {#if letter.channel}{channelLabel(letter.channel)} delivery<small>{letter.class}</small><small>
+            {letter.about}
+          </small>
         {:else}Event from {letter.source}{#if letter.event_type}<small>{letter.event_type}</small>{/if}<small>
             {letter.event_id ? `Id ${letter.event_id}` : letter.position}
           </small>{/if}

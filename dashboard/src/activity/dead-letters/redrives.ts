@@ -1,6 +1,6 @@
 // Redrives, which replay dead letters in bulk.
 import { request } from "../../api/client";
-import type { Action } from "../../ui/confirm.svelte";
+import type { Action, ActionField } from "../../ui/confirm.svelte";
 
 export interface Redrive {
   id: string;
@@ -22,6 +22,25 @@ export const isFinished = ({ state }: Redrive): boolean => state === "done" || s
 
 const HOUR_MS = 3_600_000;
 
+const ADVANCED_FIELDS: ActionField[] = [
+  { name: "provider", label: "Only of this provider", optional: true },
+  { name: "className", label: "Only of this class", optional: true },
+  { name: "reason", label: "Only if the reason contains", optional: true },
+  {
+    name: "canary",
+    label: "Trial size",
+    hint: "The redrive waits after this many.",
+    type: "number",
+    min: 1,
+    value: 10,
+    optional: true,
+  },
+  { name: "rate", label: "Dead letters per second", type: "number", min: 1, value: 100 },
+  { name: "may_repeat", label: "Include those that may have arrived", type: "checkbox", optional: true },
+  { name: "expired", label: "Include failures that have since expired", type: "checkbox", optional: true },
+  { name: "over_cap", label: "Include those that exceed a cap", type: "checkbox", optional: true },
+];
+
 /** `listedKind` is the kind that the screen shows, if it is filtered. */
 export const previewRedrive = (listedKind = ""): Action => ({
   label: "Preview a redrive",
@@ -40,22 +59,7 @@ export const previewRedrive = (listedKind = ""): Action => ({
       ],
     },
     { name: "hours", label: "Only from the last hours", type: "number", min: 1, optional: true },
-    { name: "provider", label: "Only of this provider", optional: true },
-    { name: "className", label: "Only of this class", optional: true },
-    { name: "reason", label: "Only if the reason contains", optional: true },
-    {
-      name: "canary",
-      label: "Trial size",
-      hint: "The redrive waits after this many.",
-      type: "number",
-      min: 1,
-      value: 10,
-      optional: true,
-    },
-    { name: "rate", label: "Dead letters per second", type: "number", min: 1, value: 100 },
-    { name: "may_repeat", label: "Include those that may have arrived", type: "checkbox", optional: true },
-    { name: "expired", label: "Include failures that have since expired", type: "checkbox", optional: true },
-    { name: "over_cap", label: "Include those that exceed a cap", type: "checkbox", optional: true },
+    ...ADVANCED_FIELDS.map((field) => ({ ...field, isAdvanced: true })),
   ],
   async run(confirmation, { kind, hours, provider, className, reason, canary, rate, ...included }) {
     const limits = { canary: canary ? Number(canary) : undefined, rate: Number(rate) };

@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Template, TemplateHistory } from "../../api/templates";
   import { can } from "../../shell/session.svelte";
+  import ActorName from "../../ui/ActorName.svelte";
   import Badge from "../../ui/Badge.svelte";
   import Button from "../../ui/Button.svelte";
   import Card from "../../ui/Card.svelte";
@@ -45,7 +46,7 @@
           <code>{shortVersion(version)}</code>
           {#if isLive}<StatusBadge state="live" />{:else if !wasLive}<Badge tone="info">Draft</Badge>{/if}
         </td>
-        <td><Time at={created_at} /><small>{author}</small></td>
+        <td><Time at={created_at} /><small><ActorName id={author} /></small></td>
         <td>
           <div class="row">
             {#if !isLive}<Button size="sm" onclick={() => attempt(() => compare(version))}>Compare</Button>{/if}
@@ -75,7 +76,7 @@
         {#each draft.history.publications as publication (publication)}
           <li>
             <b>{publication.version ? `Published ${shortVersion(publication.version)}` : "Unpublished"}</b><small>
-              {publication.author}, <Time at={publication.at} />
+              <ActorName id={publication.author} />, <Time at={publication.at} />
             </small>
           </li>
         {:else}<li class="muted">None yet.</li>{/each}

@@ -1,9 +1,10 @@
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
-  import { pagesOf } from "../../api/client";
+  import { get, type Page } from "../../api/client";
   import type { TemplateSummary } from "../../api/templates";
   import PromoteButton from "../../promote/PromoteButton.svelte";
   import { link, router } from "../../shell/router.svelte";
+  import ActorName from "../../ui/ActorName.svelte";
   import Badge from "../../ui/Badge.svelte";
   import Button from "../../ui/Button.svelte";
   import { capitalize } from "../../ui/format";
@@ -13,6 +14,12 @@
   import { tabsOf } from "../preview/messages";
   import { createTemplate } from "./create";
   import { describeOrigin, shortVersion } from "./labels";
+
+  /** Within a page, the latest change is first. Templates that come from files have no time, and are last. */
+  async function load(cursor?: string) {
+    const page = await get<Page<TemplateSummary>>("/v1/templates", { cursor });
+    return { ...page, data: page.data.toSorted((a, b) => (b.updated_at ?? "").localeCompare(a.updated_at ?? "")) };
+  }
 </script>
 
 <PageHeader description="The templates of {router.owner}. A published version is live within 2 seconds.">
@@ -23,7 +30,7 @@
 </PageHeader>
 <PagedTable
   label="Templates"
-  load={pagesOf<TemplateSummary>("/v1/templates")}
+  {load}
   columns={[
     "Template",
     { label: "Channels", phone: "inline" },
@@ -42,6 +49,10 @@
       {:else}<Badge tone="info">Not published</Badge>{/if}
       {#if template.origin && template.latest !== template.live}<small>A newer version is saved</small>{/if}
     </td>
-    <td><Time at={template.updated_at} /><small>{template.updated_by}</small></td>
+    <td>
+      <Time at={template.updated_at} />{#if template.updated_by}<small>
+          <ActorName id={template.updated_by} />
+        </small>{/if}
+    </td>
   {/snippet}
 </PagedTable>
