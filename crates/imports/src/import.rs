@@ -135,7 +135,10 @@ impl<'a, T: Target, A: ImportApi> Import<'a, T, A> {
         }
         let mut warn = |warning| self.report.warn(row.line, warning, false);
         let item = parser.ok_or_else(|| format!("has no recipient; {CHOOSE_COLUMN_HINT}")).and_then(|parser| {
-            let Some(id) = parser.parse(row, &mut warn)? else { return Ok(None) };
+            let id = parser.parse(row, &mut warn).inspect_err(|_| {
+                self.opt_outs.extend(address_opt_outs(self.target, parser, row, &self.file_check.survey));
+            });
+            let Some(id) = id? else { return Ok(None) };
             if let Some(column) = self.file_check.skipped_ids.get(id) {
                 warn(format!("{column} says that the recipient has opted out, so the row was skipped"));
                 return Ok(None);
@@ -277,4 +280,13 @@ impl<'a, T: Target, A: ImportApi> Import<'a, T, A> {
         }
         !rejected_indexes.is_empty()
     }
+}
+
+/// Returns the opt-outs of a row without a usable id. Its addresses are suppressed all the same, because a broadcast's
+/// file may name them.
+fn address_opt_outs<T: Target>(target: &T, parser: &IdParser, row: &Row, survey: &T::Survey) -> Vec<OptOut> {
+    let item = target.item("", &parser.header, row, survey, drop);
+    let columns = parser.opt_outs(row).filter(|_| T::STORES_OPT_OUTS);
+    let opt_outs = columns.flat_map(|column| OptOut::from_column(row, &item, column));
+    opt_outs.chain(target.opt_out("", &parser.header, row, survey)).filter(OptOut::has_address).collect()
 }

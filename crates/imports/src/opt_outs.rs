@@ -78,6 +78,10 @@ impl OptOut {
             .collect()
     }
 
+    pub(crate) const fn has_address(&self) -> bool {
+        self.address.is_some()
+    }
+
     async fn has_other_device<A: ImportApi>(&self, api: &A) -> Result<bool, A::Error> {
         let recipient = match api.call(Call::ReadRecipient(&self.recipient)).await {
             Err(CallFailure { status: Some(status), .. })

@@ -77,6 +77,19 @@ fn a_recipient_import_stores_the_opt_outs() {
 }
 
 #[test]
+fn a_row_without_a_usable_id_keeps_its_opt_out() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
+    let file = "id,email,subscribed\n,ann@example.com,false\nb 2,bob@example.com,false\n,cy@example.com,true\n4,di@example.com,true";
+    std::fs::write(dir.join("file"), file).unwrap();
+    let output = run(dir, &["recipients", "import", "file"], &[]);
+    assert!(output.code == 3 && output.stdout.contains("Stored the opt-outs of 2 rows."), "{output:?}");
+    let listed = run(dir, &["suppressions", "list"], &[]).stdout;
+    assert_eq!(["a…@", "b…@", "c…@"].map(|mask| listed.contains(mask)), [true, true, false], "{listed}");
+}
+
+#[test]
 fn a_json_workflow_is_read_under_any_name_and_may_not_repeat_a_key() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
