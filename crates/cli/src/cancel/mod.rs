@@ -172,9 +172,10 @@ pub(crate) fn format_totals(totals: &CancellationPage, dry_run: bool) -> String 
         0 => String::new(),
         count => format!("{} stopped (will not be redriven), ", plural(count, "dead letter", "dead letters")),
     };
+    let in_flight_note = if totals.in_flight > 0 { ", and so may those in flight" } else { "" };
     format!(
         "{notifications_text}: {cancelled_text}, {dead_letters_text}{} in flight (will not be retried), {} already \
-         finished; {} in total may have reached a recipient\n{pause_notes}{triggers_note}{}",
+         finished; {} in total may have reached a recipient{in_flight_note}\n{pause_notes}{triggers_note}{}",
         totals.in_flight,
         totals.ended.saturating_sub(totals.dead_letters),
         totals.out,
