@@ -57,7 +57,8 @@ impl ProviderCalls {
                 || inbox_routes.iter().any(|route| route.provider == name)
         };
         let limits = self.0.iter().filter(|(name, _)| !is_local(name)).filter_map(|(name, calls)| {
-            let concurrent_calls = priority.share_of(policy.providers.get(name)?.concurrency);
+            let concurrency = policy.providers.get(name)?.concurrency;
+            let concurrent_calls = priority.share_of(concurrency).min(concurrency);
             let duration = scale(ASSUMED_CALL_DURATION, *calls, concurrent_calls.into());
             Some(ConnectionLimit { provider: name.clone(), concurrent_calls, duration })
         });
