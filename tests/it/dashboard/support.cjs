@@ -22,6 +22,8 @@ async function findsHer(stage) {
   await open("overview");
   await find("Grace Hopper");
   await page.waitForFunction(() => document.activeElement.textContent === "Grace Hopper");
+  await find("Invoice 7731");
+  await page.getByRole("row", { name: /^Grace Hopper .*invoice-7731/ }).waitFor();
   await find("0701740606");
   await page.getByRole("link", { name: "Grace Hopper" }).waitFor();
   await find("grace.hopper@exm");
@@ -97,6 +99,23 @@ async function readsAndCorrects(stage, id, link) {
   await page.getByRole("heading", { name: "Mary Jackson" }).waitFor();
 }
 
+async function isToldThatAResendWasSuppressed({ page, api, send, open, click, confirm, sees }) {
+  const { id } = await api("POST", "/v1/suppressions", { channel: "email", address: "ada@shop.test", kind: "hard_bounce" });
+  const receipt = await send({ class: "receipt", to: { email: "ada@shop.test" }, content: { subject: "s", text: "t" } });
+  await open(`notification/${receipt}`);
+  await click("Send again");
+  const dialog = page.locator("dialog[open]");
+  await dialog.getByLabel("Reason").fill("she asked for it");
+  await page.keyboard.press("Enter");
+  await dialog.getByRole("alert").getByText("It was not sent").waitFor();
+  await page.keyboard.press("Escape");
+  await api("DELETE", `/v1/suppressions/${id}`);
+  await page.reload();
+  await click("Send again");
+  await confirm();
+  await sees("Sent at most once");
+}
+
 async function listsSubscribers(stage) {
   const { page, open, click } = stage;
   await open("topics");
@@ -113,5 +132,6 @@ require("./stage.cjs")(async (stage) => {
   await seesWhatTheRoleLacks(stage, id);
   await allowsMore(stage, link);
   await readsAndCorrects(stage, id, link);
+  await isToldThatAResendWasSuppressed(stage);
   await listsSubscribers(stage);
 });

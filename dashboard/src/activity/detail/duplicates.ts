@@ -18,8 +18,9 @@ const reachedBy = ({ deliveries }: Notification): Delivery[] =>
 function findResends({ timeline = [], channel, provider }: Delivery, nameOf: NameOf): Finding[] {
   const findings: Finding[] = [];
   let isUncertain = false;
+  let mayHaveArrived = false;
   for (const { what, by = "", found, outcome = "", may_have_sent } of timeline) {
-    if (what === "sent_again")
+    if (what === "sent_again" && mayHaveArrived)
       findings.push({ verdict: "Sent again", text: `${nameOf(by)} sent it again by ${channel}.` });
     if (what === "sent_again" || (what === "looked_up" && !found)) isUncertain = false;
     if (!may_have_sent && !(what === "attempt" && ["accepted", "unknown"].includes(outcome))) continue;
@@ -28,6 +29,7 @@ function findResends({ timeline = [], channel, provider }: Delivery, nameOf: Nam
       findings.push({ verdict: "Resent after an unknown outcome", text });
     }
     isUncertain = outcome !== "accepted";
+    mayHaveArrived = true;
   }
   return findings;
 }
