@@ -52,6 +52,8 @@ export interface Heartbeat {
 
 export interface ProviderOverride {
   diverted?: boolean;
+  /** The otherwise unused provider that it is diverted to. */
+  backup?: string;
   /** Whether the diversion includes the messages that may have arrived. */
   diverts_unconfirmed?: boolean;
   rate?: number | null;

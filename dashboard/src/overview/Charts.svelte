@@ -59,7 +59,7 @@
 <div class="split">
   <Card
     title="Messages"
-    description="All tenants, in {router.environment}. Delivered means a receipt, a read, a click, or stored in an inbox.{marks.length
+    description="All tenants, in {router.environment}. Delivered means a receipt, a read, an open, a click, or stored in an inbox.{marks.length
       ? ' Vertical lines mark the events listed below.'
       : ''}"
   >

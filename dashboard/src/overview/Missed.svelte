@@ -26,7 +26,11 @@
   }
 </script>
 
-<Card title="Missed required messages" description="These had to arrive in the last {period}, and did not." plain>
+<Card
+  title="Missed required messages"
+  description="These had to arrive in the last {period}, and did not. Sending one again does not lower these counts."
+  plain
+>
   <Table label="Causes" columns={["Cause", "Class", "Missed", "Latest", ACTIONS_COLUMN]} rows={groups}>
     {#snippet row(group: MissedGroup)}
       <td>{capitalize(group.description)}</td>

@@ -3,7 +3,7 @@ import { countersBelow, sumCounters } from "../api/counters";
 import { activeNodes, configWarnings, isSilent, STUCK_AFTER_MS, type Snapshot } from "../api/live";
 import { describePause } from "../pauses/labels";
 import { providerStatuses, queueStatuses, type ProviderStatus } from "../providers/status";
-import { formatDuration, formatNumber, plural } from "../ui/format";
+import { formatDuration, formatNumber, formatTime, plural } from "../ui/format";
 import { adviceFor } from "./config-warnings";
 
 export interface HealthIssue {
@@ -68,7 +68,9 @@ function* nodeIssues(snapshot: Snapshot) {
 }
 
 function* configIssues(snapshot: Snapshot, canChangeSettings: boolean) {
+  const backupsInUse = Object.values(snapshot.orders).flatMap(({ backup }) => backup ?? []);
   for (const configWarning of configWarnings(snapshot)) {
+    if (backupsInUse.some((name) => configWarning.text.startsWith(`providers.${name} is unused`))) continue;
     const { text, isUrgent, screen } = adviceFor(configWarning, snapshot.recent);
     yield (isUrgent ? danger : warning)(text, canChangeSettings && screen ? screen : "nodes");
   }
@@ -82,7 +84,8 @@ function outageOf(provider: ProviderStatus): HealthIssue | undefined {
     : `failing: its last ${plural(failureStreak, "call")} failed`;
   // The failures of these channels may be those of a single customer's URL.
   const isWhole = circuit ? !circuit.service : !!channel && !["webhook", "chat"].includes(channel);
-  const text = `Provider ${name} is ${state}. ${plural(waiting, "message is", "messages are")} waiting.`;
+  const since = circuit?.since ? ` It stopped on ${formatTime(circuit.since)}.` : "";
+  const text = `Provider ${name} is ${state}. ${plural(waiting, "message is", "messages are")} waiting.${since}`;
   const isHandled = override.diverted && !waiting;
   return { ...(isWhole && !isHandled ? danger : warning)(text, "providers"), outage: provider };
 }
@@ -160,7 +163,7 @@ export function healthIssues(snapshot: Snapshot, canChangeSettings = false): Hea
   ];
   function rank(issue: HealthIssue): number {
     if (issue.tone === "danger") return standing.includes(issue) ? 2 : 0;
-    return issue.outage ? 1 : 3;
+    return issue.outage && !issue.outage.override.diverted ? 1 : 3;
   }
   return issues.sort((a, b) => rank(a) - rank(b));
 }

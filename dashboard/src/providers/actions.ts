@@ -22,7 +22,7 @@ const override =
       ...confirmation,
       body: { what, rate: rate && Number(rate) },
     });
-    return "All nodes apply this within seconds.";
+    return `The change to ${name} reaches all nodes within seconds.`;
   };
 
 export const retryNow = (name: string): Action => ({

@@ -26,7 +26,7 @@ function describeBacklog(name: string, { diversion, is_sample, counted }: Backlo
   return sentences.filter(Boolean).join(" ");
 }
 
-function fieldsFor({ standIns, backups }: ProviderStatus, { diversion }: Backlog): ActionField[] {
+function fieldsFor({ standIns, backups, override }: ProviderStatus, { diversion }: Backlog): ActionField[] {
   const fields: ActionField[] = [];
   if (standIns.length ? backups.length > 0 : backups.length > 1) {
     const usual = standIns.length ? [{ value: "", label: standIns.join(" or ") }] : [];
@@ -36,27 +36,30 @@ function fieldsFor({ standIns, backups }: ProviderStatus, { diversion }: Backlog
   if (diversion.unconfirmed) {
     const messages = plural(diversion.unconfirmed, "message");
     const label = `Also move the ${messages} that may have arrived. Some people may get one twice.`;
-    fields.push({ name: "unconfirmed", label, type: "checkbox" });
+    fields.push({ name: "unconfirmed", label, type: "checkbox", checked: !!override.diverted && !diversion.moving });
   }
   return fields;
 }
 
 export async function confirmDivert(provider: ProviderStatus): Promise<void> {
-  const { name, standIns, backups, isPaused } = provider;
+  const { name, standIns, backups, isPaused, override } = provider;
   const backlog = await readBacklog(name).catch((error: unknown) => toast(toApiError(error).message, "danger"));
   if (!backlog) return;
   const targets = (standIns.length ? standIns : backups).join(" or ");
   const pausedNote = isPaused ? " Nothing moves while it is paused: divert, then resume it." : "";
+  const { moving, unconfirmed: unconfirmedCount } = backlog.diversion;
   confirmAction({
-    label: "Divert",
-    title: `Divert ${name}`,
-    description: `New messages go through ${targets} until you stop diverting.${pausedNote}`,
+    label: override.diverted ? "Move" : "Switch",
+    title: override.diverted ? `Move the messages that wait for ${name}` : `Switch from ${name} to ${targets}`,
+    description: `New messages go through ${targets} until you choose “Stop diverting” under Providers.${pausedNote}`,
     impact: () => Promise.resolve(describeBacklog(name, backlog)),
     fields: fieldsFor(provider, backlog),
     async run(confirmation, { to = standIns.length ? undefined : backups[0], unconfirmed }) {
       const body = { what: "divert", to, unconfirmed: !!unconfirmed };
       await request("POST", `/admin/api/providers/${name}`, { ...confirmation, body });
-      return `${name} is diverted. Waiting messages move within seconds.`;
+      const movesAny = moving > 0 || !!unconfirmed;
+      const stays = !unconfirmed && unconfirmedCount ? ` Those that may have arrived stay with ${name}.` : "";
+      return `${name} is diverted.${movesAny ? " Waiting messages move within seconds." : ""}${stays}`;
     },
   });
 }

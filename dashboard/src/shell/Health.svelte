@@ -9,7 +9,8 @@
   const [tone, text] = $derived.by(() => {
     if (live.isStale) return ["warning", "Not connected"];
     if (!live.isReady) return ["neutral", "Connecting…"];
-    return issues[0] ? [issues[0].tone, plural(issues.length, "issue")] : ["success", "No issues"];
+    if (!issues.length) return ["success", "No issues"];
+    return [issues.some(({ tone }) => tone === "danger") ? "danger" : "warning", plural(issues.length, "issue")];
   });
 </script>
 

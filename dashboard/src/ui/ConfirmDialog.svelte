@@ -49,7 +49,7 @@
   {#each fields as { options, optional, isAdvanced: _, ...field } (field.name)}
     {#if options}
       <SelectField label={field.label} hint={field.hint} name={field.name} value={field.value?.toString()} {options} />
-    {:else if field.type === "checkbox"}<Checkbox label={field.label} name={field.name} checked={false} />
+    {:else if field.type === "checkbox"}<Checkbox label={field.label} name={field.name} checked={!!field.checked} />
     {:else}<Field required={!optional} {...field} />{/if}
   {/each}
 {/snippet}

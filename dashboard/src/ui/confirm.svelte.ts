@@ -15,6 +15,8 @@ export interface ActionField extends Pick<
   /** Makes the field a select. */
   options?: readonly Option[];
   optional?: boolean;
+  /** How a checkbox starts. */
+  checked?: boolean;
   /** Puts the field under "More options". */
   isAdvanced?: boolean;
 }

@@ -67,6 +67,7 @@ async function switchesFromTheBanner(stage) {
   const unconfirmed = gateway.failed.filter((text) => text !== "at most once");
   await issueOf(page).getByRole("button", { name: "Move the waiting messages" }).click();
   await dialog.getByLabel(`Also move the ${unconfirmed.length} messages that may have arrived`).check();
+  assert.equal(await page.getByText("providers.backup is unused").count(), 0);
   await confirm("a duplicate is better than nothing");
   // Their own retry is up to an hour away.
   await until("they have moved", () => gateway.accepted.length === 1 + unconfirmed.length);
