@@ -14,7 +14,7 @@
   import Table from "../ui/Table.svelte";
   import Time from "../ui/Time.svelte";
   import { ACTIONS_COLUMN } from "../ui/types";
-  import { isDraft, statusOf, totalRows } from "./labels";
+  import { formatSendTime, isDraft, statusOf, totalRows } from "./labels";
   import { actionsOf } from "./menu";
 
   const load = async () => (await listBroadcasts()).sort((a, b) => toMillis(b.created_at) - toMillis(a.created_at));
@@ -57,7 +57,7 @@
         </td>
         <td>
           {#if broadcast.local_time}{broadcast.local_time.at.slice(0, 16).replace("T", " ")}<small>Local time</small>
-          {:else if broadcast.starts_at}<Time at={broadcast.starts_at} exact />
+          {:else if broadcast.starts_at}{formatSendTime(broadcast.starts_at)}
           {:else}<span class="muted">When started</span>{/if}
         </td>
         <td><Time at={broadcast.created_at} /></td>

@@ -45,7 +45,7 @@
   {#snippet actions()}
     {#if broadcast}
       {const items = $derived(actionsOf(broadcast))}
-      {#if isUnderWay(broadcast) || broadcast.progress.accepted}
+      {#if broadcast.progress.accepted || (isUnderWay(broadcast) && can("operate"))}
         <Button permission="operate" onclick={() => (isStopping = true)}>Stop…</Button>
       {/if}
       {#each items.filter(({ danger }) => !danger) as { label, icon, permission, onselect } (label)}

@@ -47,7 +47,13 @@
 {:else if draft.upload && draft.columns.length}<ColumnMapping
     bind:columns={() => draft.columns, (columns) => draft.setColumns(columns)}
   />{/if}
-{#if draft.file}<FileOptions bind:options={draft.options} />{/if}
+{#if draft.file}
+  <FileOptions bind:options={draft.options} />
+  <small>
+    Every row is sent. To send to only some of them, filter the file first. Or have an operator import it under
+    Recipients, and choose “Some recipients”.
+  </small>
+{/if}
 
 <style>
   .fields {

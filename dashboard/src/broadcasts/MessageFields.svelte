@@ -58,7 +58,7 @@
         "Each person gets it on those where they can be reached.",
         ...channels.flatMap((channel) => factsOf(channel)?.hint ?? []),
       ].join(" ")
-    : "The first of the class’s channels for which a person has an address."}
+    : "If you choose none, each person gets it on the first channel for which they have an address, usually email."}
   error={unwritten.length ? `The template has no wording for: ${unwritten.map(channelLabel).join(", ")}.` : undefined}
 >
   <div class="row channels">

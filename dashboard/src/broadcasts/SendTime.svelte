@@ -1,7 +1,7 @@
 <!-- The time that was set for a broadcast, if any, as the items of a `dl`. -->
 <script lang="ts">
   import type { Broadcast } from "../api/broadcasts";
-  import Time from "../ui/Time.svelte";
+  import { formatSendTime } from "./labels";
 
   let { broadcast }: { broadcast: Broadcast } = $props();
   const { starts_at, local_time } = $derived(broadcast);
@@ -9,7 +9,7 @@
 
 {#if starts_at}
   <dt>Send time</dt>
-  <dd><Time at={starts_at} exact /></dd>
+  <dd>{formatSendTime(starts_at)}</dd>
 {/if}
 {#if local_time}
   <dt>Local time</dt>

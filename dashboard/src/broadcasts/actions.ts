@@ -1,9 +1,9 @@
 // The dialogs that start, move, pause, resume and abort a broadcast.
 import { controlBroadcast, rescheduleBroadcast, type Broadcast, type DryRun } from "../api/broadcasts";
 import { confirmAction, type Action } from "../ui/confirm.svelte";
-import { formatTime, plural } from "../ui/format";
+import { plural } from "../ui/format";
 import { toLocalInput } from "./form";
-import { HALT_REASONS, isLater } from "./labels";
+import { formatSendTime, HALT_REASONS, isLater } from "./labels";
 
 const control =
   ({ id }: Broadcast, command: Parameters<typeof controlBroadcast>[1], report: string): Action["run"] =>
@@ -24,7 +24,7 @@ export function startBroadcast(broadcast: Broadcast, dryRun?: DryRun): void {
   const reach = describeReach(broadcast, dryRun);
   const schedules = isLater(broadcast);
   const localTime = local_time && `at ${local_time.at.slice(0, 16).replace("T", " ")} in their own time zones`;
-  const when = localTime ?? (schedules && starts_at ? `on ${formatTime(starts_at)}` : "now");
+  const when = localTime ?? (schedules && starts_at ? `on ${formatSendTime(starts_at)}` : "now");
   confirmAction({
     label: schedules ? "Schedule" : "Start sending",
     title: `${schedules ? "Schedule" : "Start"} ${name}`,
@@ -54,7 +54,7 @@ export function moveBroadcast({ id, name, starts_at, state }: Broadcast): void {
     isReasonOptional: true,
     async run(confirmation, { at = "" }) {
       await rescheduleBroadcast(id, new Date(at).toISOString(), confirmation);
-      return `${name} is scheduled for ${formatTime(at)}.`;
+      return `${name} is scheduled for ${formatSendTime(at)}.`;
     },
   });
 }
@@ -85,8 +85,21 @@ export function abortBroadcast(broadcast: Broadcast): void {
     label: "Abort",
     title: `Abort ${broadcast.name}`,
     danger: true,
-    description: `The remaining ${plural(broadcast.progress.left, "row")} will never be sent. Messages that are already queued still go out, unless you cancel them too. This cannot be undone.`,
+    description: `The remaining ${plural(broadcast.progress.left, "row")} will never be sent. Messages that are already queued still go out, unless an operator stops them. This cannot be undone.`,
     run: control(broadcast, "abort", `${broadcast.name} was aborted.`),
+  });
+}
+
+/** For a broadcast that has not begun. */
+export function cancelBroadcast(broadcast: Broadcast): void {
+  confirmAction({
+    label: "Cancel broadcast",
+    title: `Cancel ${broadcast.name}`,
+    danger: true,
+    description:
+      "Nothing has been sent, and nothing will be. It stays in the list as aborted, and you can duplicate it.",
+    isReasonOptional: true,
+    run: control(broadcast, "abort", `${broadcast.name} was cancelled.`),
   });
 }
 

@@ -17,6 +17,18 @@ export const isLater = (broadcast: Broadcast): boolean => startsLater(broadcast)
 export const canBeMoved = (broadcast: Broadcast): boolean =>
   isUnderWay(broadcast) && !broadcast.progress.walked && (startsLater(broadcast) || broadcast.why === "late");
 
+/** With the weekday and the browser's time zone, which are what people check. */
+export const formatSendTime = (at: string): string =>
+  new Date(at).toLocaleString("en", {
+    weekday: "short",
+    month: "short",
+    day: "numeric",
+    hour: "2-digit",
+    minute: "2-digit",
+    hourCycle: "h23",
+    timeZoneName: "short",
+  });
+
 /** The server forgets the audience's size when a broadcast ends. */
 export const totalRows = ({ rows, progress }: Broadcast): number => rows ?? progress.walked + progress.left;
 

@@ -6,7 +6,15 @@ import Pause from "@lucide/svelte/icons/pause";
 import Play from "@lucide/svelte/icons/play";
 import type { Broadcast } from "../api/broadcasts";
 import type { MenuItem } from "../ui/types";
-import { abortBroadcast, discardDraft, moveBroadcast, pauseBroadcast, resumeBroadcast, resumeLabel } from "./actions";
+import {
+  abortBroadcast,
+  cancelBroadcast,
+  discardDraft,
+  moveBroadcast,
+  pauseBroadcast,
+  resumeBroadcast,
+  resumeLabel,
+} from "./actions";
 import { duplicateBroadcast } from "./duplicate";
 import { canBeMoved, isDraft, isUnderWay } from "./labels";
 
@@ -19,7 +27,8 @@ export function actionsOf(broadcast: Broadcast): MenuItem[] {
     broadcast.state === "running" && { label: "Pause", icon: Pause, run: pauseBroadcast },
     broadcast.state === "paused" && { label: resumeLabel(broadcast), icon: Play, run: resumeBroadcast },
     { label: "Duplicate", icon: Copy, run: duplicateBroadcast },
-    isUnderWay(broadcast) && { label: "Abort", icon: Ban, danger: true, run: abortBroadcast },
+    canBeMoved(broadcast) && { label: "Cancel broadcast", icon: Ban, run: cancelBroadcast },
+    isUnderWay(broadcast) && !canBeMoved(broadcast) && { label: "Abort", icon: Ban, danger: true, run: abortBroadcast },
     isDraft(broadcast) && { label: "Discard draft", icon: Ban, danger: true, run: discardDraft },
   ];
   return entries

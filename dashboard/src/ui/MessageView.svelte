@@ -26,12 +26,14 @@
   import { frameSource } from "./email-images";
   import { plural } from "./format";
   import LoadImages from "./LoadImages.svelte";
+  import Segmented from "./Segmented.svelte";
   import SlackMessage from "./SlackMessage.svelte";
   import WhatsAppMessage from "./WhatsAppMessage.svelte";
 
   let { message }: { message: RenderedMessage } = $props();
   /** The email whose images the user has asked for. */
   let loadedHtml = $state<string>();
+  let width = $state("Desktop");
 
   function bannerOf(payload: string): { title?: string; body?: string } {
     const push = JSON.parse(payload);
@@ -56,7 +58,13 @@
     {#if message.html}
       {const html = $derived(message.html ?? "")}
       <LoadImages {html} bind:isLoaded={() => loadedHtml === html, () => (loadedHtml = html)} />
-      {#key loadedHtml}<iframe sandbox="" title="Email" srcdoc={frameSource(html, loadedHtml === html)}></iframe>{/key}
+      <div class="widths"><Segmented label="Width" options={["Desktop", "Phone"]} bind:value={width} /></div>
+      {#key loadedHtml}<iframe
+          class={{ phone: width === "Phone" }}
+          sandbox=""
+          title="Email"
+          srcdoc={frameSource(html, loadedHtml === html)}
+        ></iframe>{/key}
       <Disclosure label="Plain text"><pre>{message.text}</pre></Disclosure>
     {:else}<pre>{message.text}</pre>{/if}
   {:else if message.kind === "whatsapp" && message.payload}<WhatsAppMessage payload={message.payload} />
@@ -79,6 +87,15 @@
     border: 1px solid var(--border);
     border-radius: var(--radius);
     background: #fff;
+  }
+  .phone {
+    max-width: 375px;
+  }
+  .widths {
+    display: flex;
+    @media (max-width: 480px) {
+      display: none;
+    }
   }
   .banner,
   .bubble {

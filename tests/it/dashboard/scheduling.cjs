@@ -70,6 +70,9 @@ async function movesAndDuplicates(stage) {
   assert.equal(await field("Topic").inputValue(), "readers");
   await stage.open("broadcasts");
   await page.getByRole("row", { name: /^Spring news marketing Scheduled .* 09:00/ }).waitFor();
+  await stage.choose(/^Actions for Spring news$/, "Cancel broadcast");
+  await confirm("");
+  await page.getByRole("row", { name: /^Spring news marketing Aborted/ }).waitFor();
 }
 
 require("./stage.cjs")(async (stage) => {
