@@ -5,6 +5,7 @@
   import type { Topic } from "../api/topics";
   import { link, router, withQuery } from "../shell/router.svelte";
   import { can, missingRole } from "../shell/session.svelte";
+  import Button from "../ui/Button.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
   import { formatNumber } from "../ui/format";
   import PagedTable from "../ui/PagedTable.svelte";
@@ -18,7 +19,11 @@
   <PageHeader title="Subscribers of {topic}" back={{ label: "Topics", href: link("topics") }} />
   {#key topic}<Subscribers {topic} />{/key}
 {:else}
-  <PageHeader description="Lists of recipients that a notification, a workflow or a broadcast can go to." />
+  <PageHeader description="Lists of recipients that a notification, a workflow or a broadcast can go to.">
+    {#snippet actions()}<Button permission="operate" href={link("import-recipients")}>
+        Import recipients
+      </Button>{/snippet}
+  </PageHeader>
   <PagedTable
     label="Topics"
     load={pagesOf<Topic>("/v1/topics")}

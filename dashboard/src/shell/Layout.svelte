@@ -8,6 +8,7 @@
   import Callout from "../ui/Callout.svelte";
   import Skeleton from "../ui/Skeleton.svelte";
   import Toaster from "../ui/Toaster.svelte";
+  import { loadSession } from "./account";
   import Health from "./Health.svelte";
   import { live } from "./live.svelte";
   import Logo from "./Logo.svelte";
@@ -24,9 +25,11 @@
     void router.key;
     overlays.navigation = false;
   });
+  // An admin may have changed what the role can do. A failure leaves the permissions as they were.
+  const refreshSession = () => void loadSession().catch(() => {});
 </script>
 
-<svelte:window onkeydown={handleShortcut} />
+<svelte:window onkeydown={handleShortcut} onfocus={refreshSession} />
 
 <div class={["layout", { navigating: overlays.navigation }]}>
   <header>

@@ -6,6 +6,8 @@ import { session, type User } from "./session.svelte";
 
 export async function loadSession(): Promise<void> {
   const { user, owners } = await get<{ user: User; owners: string[] }>("/admin/api/session");
+  // Assigning an equal value would reload every screen that reads it.
+  if (JSON.stringify([user, owners]) === JSON.stringify([session.user, session.owners])) return;
   [session.user, session.owners] = [user, owners];
 }
 

@@ -30,7 +30,9 @@
 
   const idColumn = $derived(draft.columns[0] ?? { name: "", use: EMAIL_AND_ID, detected: "ignore" });
   const setIdColumn = (change: Partial<Column>) => (draft.columns = [{ ...idColumn, ...change }]);
-  const problem = $derived(draft.error?.errors?.[0]?.detail.replace(/^(?=has |is )/, "the file ") ?? draft.error?.message);
+  const problem = $derived(
+    draft.error?.errors?.[0]?.detail.replace(/^(?=has |is )/, "the file ") ?? draft.error?.message,
+  );
   const consent = $derived(
     draft.check?.consent.map((value): ConsentValue => ({
       ...value,
