@@ -7,6 +7,7 @@ use std::time::Duration;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, Profile};
 use belfry_core::ports::search::{NamedRecipient, SearchQuery};
+use belfry_core::text::without_accents;
 
 use crate::{Admin, Result};
 
@@ -83,14 +84,15 @@ impl Admin {
             results.recipients = self.find_exact_matches(owner, search).await?;
         }
         let text = search.map(|search| search.recipient.name.to_lowercase()).unwrap_or_default();
+        let plain_text = without_accents(&text);
         let limit = if search.is_some() { MAX_RECIPIENT_PAGE_SIZE } else { PAGE_SIZE };
         let deadline = self.deps.clock.monotonic() + SCAN_BUDGET;
         for _ in 0..MAX_SCANNED_PAGES {
             let page = self.deps.recipients.list_recipients(owner, results.next_cursor.as_deref(), limit).await?;
             for (id, profile) in page.recipients {
                 let name = || self.deps.vault.readable_identity(owner, &id, &profile).name.unwrap_or_default();
-                if search
-                    .is_none_or(|search| search.matches(&text, &id, &profile) || name().to_lowercase().contains(&text))
+                let has_name = || without_accents(&name()).to_lowercase().contains(&plain_text);
+                if search.is_none_or(|search| search.matches(&text, &id, &profile) || has_name())
                     && results.recipients.iter().all(|(found_id, _)| *found_id != id)
                 {
                     results.recipients.push((id, Some(profile)));

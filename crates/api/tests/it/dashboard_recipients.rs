@@ -101,3 +101,14 @@ async fn details_list_destinations_without_their_urls() {
     let details = app.sign_in(Role::Support).await.post("/admin/api/recipient", json!({"recipient": "ann"})).await;
     assert_eq!(details["destinations"], json!([{"id": "team", "channel": "chat", "address": "hooks.slack.com/…"}]));
 }
+
+#[tokio::test]
+async fn a_name_is_found_with_or_without_its_accents() {
+    let app = dashboard_app().await;
+    let profile = json!({"name": "Åsa Öberg"});
+    assert_eq!(app.request(Method::PUT, "/v1/recipients/u1").json(&profile).send().await.status, 201);
+    let support = app.sign_in(Role::Support).await;
+    for (query, expected) in [("asa ob", vec!["u1"]), ("ÅSA", vec!["u1"]), ("osa", vec![])] {
+        assert_eq!(ids(&support.post(RECIPIENTS_PATH, json!({"query": query})).await), expected, "{query}");
+    }
+}

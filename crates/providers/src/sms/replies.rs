@@ -1,8 +1,8 @@
 //! Tells STOP and START from other replies.
 
 use belfry_core::ports::callback::{CallbackEvent, InboundMessage};
+use belfry_core::text::without_accents;
 use belfry_provider_kit::setting::{ConfigError, config_error};
-use icu_normalizer::DecomposingNormalizerBorrowed;
 
 /// The opt-out keywords that Twilio itself acts on when a message consists of nothing else.
 pub(crate) const SMS_STOP_KEYWORDS: &[&str] =
@@ -62,8 +62,7 @@ impl Keywords {
 
 /// Returns the words of a text in upper case, without accents, punctuation and emoji.
 fn words(text: &str) -> Vec<String> {
-    let is_accent = |character: char| ('\u{300}'..='\u{36f}').contains(&character);
-    let plain = DecomposingNormalizerBorrowed::new_nfkd().normalize(text).replace(is_accent, "").to_uppercase();
+    let plain = without_accents(text).to_uppercase();
     let words = plain.split(|character: char| !character.is_alphanumeric());
     words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
