@@ -7,7 +7,7 @@ use std::time::Duration;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, DueUrgency, MAX_BATCH_ITEMS};
+use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, DueUrgency};
 use belfry_core::ports::due::Work;
 use belfry_core::worker::{Wake, WorkerContext};
 use belfry_domain::pause::Pause;
@@ -23,6 +23,8 @@ use crate::{IsolatedAttemptGuard, attempt, consent, pauses, provider_lanes};
 /// Number of deliveries claimed at once to reroute them from a provider that is removed or failing. No call is made to
 /// that provider for them.
 const REROUTE_CONCURRENCY: u16 = 64;
+/// For each lane. The claims of one request can start together, and a login code then waits for all of them to be prepared.
+const MAX_CLAIMS_PER_REQUEST: u16 = 32;
 const STORE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 pub(super) async fn run(engine: SharedState, context: WorkerContext) {
@@ -141,7 +143,7 @@ fn claimable_lanes(engine: &SharedState) -> ClaimableLanes {
         };
         for lane in provider_lanes(provider_name) {
             let claim_limit = engine.permits.next_page_size(&lane, limits).min(allowance.for_priority(lane.priority));
-            lanes.push((lane, claim_limit.min(u16::try_from(MAX_BATCH_ITEMS).unwrap_or(u16::MAX))));
+            lanes.push((lane, claim_limit.min(MAX_CLAIMS_PER_REQUEST)));
         }
     }
     for lane in engine.orphaned_lanes.borrow().iter() {
