@@ -23,7 +23,7 @@ use belfry_request::fields::FieldProblem;
 use belfry_service::broadcasts::file::to_field_problems;
 use belfry_tables::{Item, MAX_WORKBOOK_BYTES, OPTION_NAMES, Options};
 use futures::channel::mpsc;
-use futures::{FutureExt as _, Stream, StreamExt as _, TryStreamExt as _, stream};
+use futures::{FutureExt as _, SinkExt as _, Stream, StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Value, json};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -96,7 +96,7 @@ impl Upload {
     }
 
     /// Returns the last line of the response.
-    async fn import(&self, local_api: &LocalApi, on_progress: impl Fn(Value)) -> Result<Value, Problem> {
+    async fn import(&self, local_api: &LocalApi, mut on_progress: impl FnMut(Value)) -> Result<Value, Problem> {
         let target = self.target();
         let file_check = self.check(&target).await?;
         let total = file_check.row_count;
@@ -130,14 +130,14 @@ pub(crate) async fn run(
 ) -> Result<Response, Problem> {
     let upload = Upload::receive(Arc::clone(&api), &auth.caller.tenant, request).await?;
     let local_api = LocalApi { api, caller: auth.caller, key: auth.key };
-    // The channel is drained whenever the import waits, so it stays short.
-    let (sender, lines) = mpsc::unbounded();
+    let (mut sender, lines) = mpsc::channel(1);
     let import = async move {
-        let send = |line: Value| drop(sender.unbounded_send(format!("{line}\n")));
-        let result = upload.import(&local_api, send).await;
-        send(result.unwrap_or_else(|problem| json!({"error": ImportError(problem).to_string()})));
+        // Progress that a slow browser has no room for is dropped.
+        let result = upload.import(&local_api, |line| drop(sender.try_send(line))).await;
+        let last_line = result.unwrap_or_else(|problem| json!({"error": ImportError(problem).to_string()}));
+        drop(sender.send(last_line).await);
     };
     let lines = stream::select(lines, import.boxed().into_stream().filter_map(|()| std::future::ready(None)));
     let headers = [(header::CONTENT_TYPE.as_str(), "application/x-ndjson"), ("x-accel-buffering", "no")];
-    Ok((headers, Body::from_stream(lines.map(Ok::<String, Infallible>))).into_response())
+    Ok((headers, Body::from_stream(lines.map(|line| Ok::<_, Infallible>(format!("{line}\n"))))).into_response())
 }
