@@ -35,7 +35,7 @@ const KINDS: &[(Backup, &str, &str)] = &[
         "Settings, pauses, endpoints, keys, users, the audit log and redrives",
         "StoredSettings Users Endpoint Connection Revocation ProviderOverrides SourcePause ReloadNonce LogLine \
          AlertLedger ArchiveUsage PairedDatabase OwnerRedrives RunQueue ReconcileReport DeadEvent keys keyhashes \
-         keyages pauses",
+         keyages pauses SupportAccess",
     ),
     (Mirrored, "Collapse versions", "groups grouped"),
     (Logged, "Deletions of recipients and addresses, and the order of STOP and START", "Removals Alias NewestReply"),
