@@ -157,6 +157,7 @@ async function draftsABroadcastInACategory({ page, open }) {
   await open("new-broadcast");
   await field(page, "Name").fill("Digest");
   await field(page, "Template").selectOption("welcome");
+  await page.getByRole("button", { name: "Advanced" }).click();
   await field(page, "Class").selectOption("receipt");
   await field(page, "Category").selectOption("comments");
   const [response] = await Promise.all([page.waitForResponse("**/v1/broadcasts"), field(page, "Name").press("Enter")]);
