@@ -66,7 +66,9 @@ pub fn is_neutral(expression: &Expr<'_>) -> bool {
         Expr::Map(node) => node.keys.iter().all(is_literal),
         Expr::Compare(_) => false,
         Expr::BinOp(node) => match node.op {
-            Eq | Ne | Lt | Lte | Gt | Gte => is_text_or_number(&node.left) || is_text_or_number(&node.right),
+            Eq | Ne => is_text_or_number(&node.left) || is_text_or_number(&node.right),
+            // An exact number and a float sort on different sides of a text.
+            Lt | Lte | Gt | Gte => is_number(&node.left) || is_number(&node.right),
             In => matches!(&node.right, Expr::List(list) if list.items.iter().all(is_text_or_number)),
             Add | Concat | Div | FloorDiv | Mul | Pow | Rem | ScAnd | ScOr | Sub => true,
         },
@@ -75,8 +77,12 @@ pub fn is_neutral(expression: &Expr<'_>) -> bool {
 
 /// Whether a comparison with this operand is by value. With a boolean or a list it is not: only a float equals `true`.
 fn is_text_or_number(operand: &Expr<'_>) -> bool {
+    is_number(operand) || matches!(operand, Expr::Const(literal) if literal.value.as_str().is_some())
+}
+
+fn is_number(operand: &Expr<'_>) -> bool {
     match operand {
-        Expr::Const(literal) => literal.value.is_number() || literal.value.as_str().is_some(),
+        Expr::Const(literal) => literal.value.is_number(),
         // These three may return a boolean or their default.
         Expr::Filter(filter) if matches!(filter.name, "bool" | "float" | "int") => false,
         Expr::Filter(filter) => NUMBER_FILTERS.contains(&filter.name),
@@ -129,10 +135,9 @@ mod tests {
             expressions.extend(uses.map(|text| text.replace('@', filter)));
         }
         for operator in ["==", "!=", "<", ">=", "+", "-", "*", "/", "//", "%", "**", "~", "and", "or"] {
-            expressions.extend(
-                ["1", "'1'", "'a'", "'true'", "n|abs", "true|round", "true|abs", "cell|number"]
-                    .map(|operand| format!("n {operator} {operand}")),
-            );
+            let numbers = ["1", "n|abs", "true|round", "true|abs", "cell|number"];
+            let texts = ["'1'", "'a'", "'true'"].into_iter().filter(|_| !matches!(operator, "<" | ">="));
+            expressions.extend(numbers.into_iter().chain(texts).map(|operand| format!("n {operator} {operand}")));
         }
         for operator in ["+", "-", "*", "~", "and", "or"] {
             expressions.extend([format!("n {operator} cell"), format!("cell {operator} n")]);
@@ -146,6 +151,7 @@ mod tests {
     fn operations_that_differ_are_found_wherever_they_are() {
         for source in [
             "{{ n == true }}",
+            "{{ n < 'a' }}",
             "{% if [n] == [1] %}a{% endif %}",
             "{% macro m(x) %}{{ x is float }}{% endmacro %}{{ m(n) }}",
             "{% for x in [1, n]|unique %}a{% endfor %}",
