@@ -21,7 +21,6 @@
   const action = untrack(() => props.action);
   const { owner } = router;
   const key = newIdempotencyKey();
-  const advancedFields = action.fields?.filter(({ isAdvanced }) => isAdvanced) ?? [];
   const impact = action.impact?.();
 
   let progress = $state("");
@@ -46,7 +45,7 @@
 </script>
 
 {#snippet controls(fields: ActionField[])}
-  {#each fields as { options, optional, isAdvanced: _, ...field } (field.name)}
+  {#each fields as { options, optional, ...field } (field.name)}
     {#if options}
       <SelectField label={field.label} hint={field.hint} name={field.name} value={field.value?.toString()} {options} />
     {:else if field.type === "checkbox"}<Checkbox label={field.label} name={field.name} checked={!!field.checked} />
@@ -68,12 +67,12 @@
         </Callout>
       </div>
     {/if}
-    {@render controls(action.fields?.filter(({ isAdvanced }) => !isAdvanced) ?? [])}
-    {#if advancedFields.length}
+    {@render controls(action.fields ?? [])}
+    {#if action.advancedFields}
       <!-- Unlike a `Disclosure`, this keeps its fields in the form while it is closed. -->
       <details>
         <summary>More options</summary>
-        <div class="stack">{@render controls(advancedFields)}</div>
+        <div class="stack">{@render controls(action.advancedFields)}</div>
       </details>
     {/if}
     {@render action.content?.()}

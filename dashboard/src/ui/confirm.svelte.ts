@@ -17,8 +17,6 @@ export interface ActionField extends Pick<
   optional?: boolean;
   /** How a checkbox starts. */
   checked?: boolean;
-  /** Puts the field under "More options". */
-  isAdvanced?: boolean;
 }
 
 /** Spread this into the options of `request`. */
@@ -47,6 +45,8 @@ export interface Action {
   /** True if the action changes nothing on the server, and so needs no reason. */
   isLocal?: boolean;
   fields?: ActionField[];
+  /** These are under "More options". */
+  advancedFields?: ActionField[];
   /** Shown after the fields. Its controls that have a `name` count as fields. */
   content?: Snippet;
   /** Loads a sentence about what the action would affect. */

@@ -59,8 +59,8 @@ export const previewRedrive = (listedKind = ""): Action => ({
       ],
     },
     { name: "hours", label: "Only from the last hours", type: "number", min: 1, optional: true },
-    ...ADVANCED_FIELDS.map((field) => ({ ...field, isAdvanced: true })),
   ],
+  advancedFields: ADVANCED_FIELDS,
   async run(confirmation, { kind, hours, provider, className, reason, canary, rate, ...included }) {
     const limits = { canary: canary ? Number(canary) : undefined, rate: Number(rate) };
     // From the start of a minute, so that a retry is the same request.
