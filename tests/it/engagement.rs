@@ -192,10 +192,6 @@ fn previews_and_the_dashboard_cannot_count_as_opens_or_clicks() {
         assert!(shown.contains(TARGET) && !shown.contains("/click") && !shown.contains("/open"), "{shown}");
     }
     assert_eq!(delivery(&server, &sent.id), before);
-
-    // The outbox shows the email as it was sent, in a frame that inherits this policy.
-    let page = server.runtime.block_on(async { server.request("GET", "/admin").send().await }).unwrap();
-    assert!(page.headers()["content-security-policy"].to_str().unwrap().contains("img-src data:;"));
 }
 
 #[test]

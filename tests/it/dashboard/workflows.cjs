@@ -126,7 +126,7 @@ async function searchFindsSomeoneWhoOnlyHasAWaitingRun(stage) {
     await runs.getByRole("row", { name: /trial Waiting wait waits until/ }).waitFor();
   }
   await checkScreen(stage, "find-people");
-  await page.getByRole("button", { name: "Nora Quinn" }).click();
+  await page.getByRole("link", { name: "Nora Quinn" }).click();
   await page.getByRole("heading", { name: "Nora Quinn", level: 1 }).waitFor();
 }
 
