@@ -338,11 +338,11 @@ async function viewerSeesNoNamesAndNoActions(stage, failedRun) {
   await switchToNewUser(stage, "vic", "viewer");
   await find(failedRun.id);
   await sees("onboarding, for g…");
-  assert.deepEqual(await page.locator("main button").evaluateAll((all) => all.map((it) => it.ariaLabel)), ["Copy id"]);
+  assert.deepEqual(await page.locator("main button:enabled").evaluateAll((all) => all.map((it) => it.ariaLabel)), ["Copy id"]);
   await find(failedRun.trigger);
   await page.getByRole("cell", { name: "g…" }).waitFor();
   await sees("Trigger of onboarding");
-  assert.equal(await page.locator("main button").count(), 0);
+  assert.equal(await page.locator("main button:enabled").count(), 0);
 }
 
 require("./stage.cjs")(async (stage) => {

@@ -206,7 +206,7 @@ async function filtersActivity(stage) {
   await rowOf(stage, ID).waitFor();
   assert.equal(await page.locator("tbody tr").count(), 1);
   await picture("activity-filters");
-  await click(ID);
+  await click("Mia Berg");
   const request = page.getByRole("region", { name: "Request" });
   for (const name of ["comments", "acme"]) await request.getByRole("link", { name }).waitFor();
   await page.getByRole("dialog").getByRole("link", { name: ID }).click();
