@@ -209,7 +209,7 @@ async function filtersActivity(stage) {
   await click("Mia Berg");
   const request = page.getByRole("region", { name: "Request" });
   for (const name of ["comments", "acme"]) await request.getByRole("link", { name }).waitFor();
-  await page.getByRole("dialog").getByRole("link", { name: ID }).click();
+  await page.getByRole("dialog").getByRole("link", { name: "Mia Berg" }).click();
   await page.getByRole("heading", { name: "Mia Berg" }).waitFor();
 }
 
@@ -338,7 +338,7 @@ async function stopsEmailToAnUnknownAddress(stage) {
   await click("Stop email to this address");
   await dialogOf(stage).getByText("is already stopped").waitFor();
   await press(dialogOf(stage), "Cancel");
-  assert.equal(await page.getByRole("button", { name: "Add suppression" }).count(), 0);
+  assert(await page.getByRole("button", { name: "Add suppression" }).isDisabled());
 }
 
 async function addsASuppression(stage) {
