@@ -25,6 +25,13 @@ IMAGE = "registry.example.com:5000/shop/belfry:1.10"
 RULES = "deploy/prometheus/rules.yml"
 RULE_TESTS = "deploy/prometheus/rules.test.yml"
 MANUAL = Path("docs/deploy.md").read_text()
+# What the manual says that every recipe sets, besides an encryption key.
+PRODUCTION_SETTINGS = {
+    "outbox.fallback": False,
+    "classes.code.resend_limit": 8,
+    "classes.security.resend_limit": 8,
+    "network.proxy": "env",
+}
 # Seconds that a node needs after the grace period to record interrupted calls and exit.
 AFTER_GRACE = 10
 
@@ -81,7 +88,8 @@ def run_recipe(name, folder, secret_file, image=""):
 
 def check_production_settings(name, config):
     assert "encryption.keys" in config or "encryption.keys_file" in config, f"{name}: no encryption key"
-    assert config["outbox.fallback"] is False, f"{name}: outbox.fallback is not false"
+    for key, value in PRODUCTION_SETTINGS.items():
+        assert config.get(key) == value, f"{name}: {key} is {config.get(key)!r} instead of {value!r}"
 
 
 def check_stop_timeout(timeout, config):
@@ -89,7 +97,10 @@ def check_stop_timeout(timeout, config):
 
 
 def recipes(_):
-    """Every recipe in the manual is one that this file checks."""
+    """This file checks every recipe in the manual, and every setting that the manual promises for them."""
+    promised = set(re.findall(r"^\*\*`(\S+ = \S+)`\*\*", MANUAL, re.M))
+    checked = {re.sub(r"^classes\.\w+\.", "", key) + f" = {json.dumps(value)}" for key, value in PRODUCTION_SETTINGS.items()}
+    assert promised == checked, f"docs/deploy.md promises {promised}, but PRODUCTION_SETTINGS has {checked}"
     sections = re.findall(r"^## (Run .*)\n((?:(?!## ).*\n)*)", MANUAL, re.M)
     assert sections and not [title for title, text in sections if "<!-- recipe: " not in text]
     assert set(re.findall(r"<!-- recipe: (\w+) -->", MANUAL)) == set("systemd docker compose helm paas fly railway render heroku".split())
