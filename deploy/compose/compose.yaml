@@ -21,7 +21,7 @@ x-node: &node
     BELFRY__STORE__REDIS__PASSWORD: ${REDIS_PASSWORD:?in .env}
     BELFRY__HISTORY__PASSWORD: ${POSTGRES_PASSWORD:?in .env}
     # Passed on if .env sets them. Without the encryption key, Postgres cannot restore a Redis that has lost its data.
-    # To add them to an older .env, see docs/deploy.md#add-the-settings-to-an-existing-installation.
+    # To add the key to an older .env, see docs/configuration.md#add-a-key-later.
     BELFRY__ENCRYPTION__KEYS:
     BELFRY__OUTBOX__FALLBACK:
     BELFRY__HISTORY__RECORDS:

@@ -37,7 +37,7 @@ secret:
   bootstrapKey: bootstrap-key
   # The Secret key that holds the encryption keys, one per line. Set it in production: without a key, Postgres cannot restore
   # a Redis that has lost its data. An existing installation must stop first
-  # (docs/deploy.md#add-the-settings-to-an-existing-installation).
+  # (docs/configuration.md#add-a-key-later).
   encryptionKeys: ""
   # The Secret key that holds the Redis password. Leave it empty if Redis has no password.
   redisPassword: ""
