@@ -3342,7 +3342,88 @@ export interface paths {
         trace?: never;
     };
 }
-export type webhooks = Record<string, never>;
+export interface webhooks {
+    connection_event: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * A connection was revoked
+         * @description Slack rejected a brand's token. Published if the sink's `events` lists `connection`.
+         */
+        post: operations["connection_event"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    delivery_event: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * A delivery changed
+         * @description A delivery was created, reached an outcome or was requeued. The `type` ends in the new state. If the sink's `events` lists `seen`, `opened` or `clicked`, it can end in those too.
+         */
+        post: operations["delivery_event"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    reply_event: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * A person replied
+         * @description Someone answered an SMS or a WhatsApp message. Published if the sink's `events` lists `reply`.
+         */
+        post: operations["reply_event"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    run_event: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * A workflow run ended
+         * @description A workflow run ended. Published if the sink's `events` lists `run`.
+         */
+        post: operations["run_event"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+}
 export interface components {
     schemas: {
         AfterSend: {
@@ -4045,6 +4126,40 @@ export interface components {
              */
             valid_until?: string;
         };
+        /** @description Slack rejected a brand's token. Published if the sink's `events` lists `connection`. */
+        ConnectionEvent: {
+            data: components["schemas"]["ConnectionEventData"];
+            /** @example application/json */
+            datacontenttype: string;
+            /** @description The same in every copy of the event. Use it to drop duplicates. */
+            id: string;
+            /**
+             * @description `/belfry/TENANT/ENVIRONMENT`
+             * @example /belfry/default/live
+             */
+            source: string;
+            /** @example 1.0 */
+            specversion: string;
+            /** @description The id of the notification, run or brand that the event is about. A late reply has none. */
+            subject?: string;
+            /**
+             * Format: date-time
+             * @description When it happened.
+             */
+            time: string;
+            /** @description The W3C trace context of the original request, if it had one. */
+            traceparent?: string;
+            /** @example belfry.connection.revoked */
+            type: string;
+        };
+        /** @description The connection whose token the service rejected. */
+        ConnectionEventData: {
+            brand: string;
+            /** @example slack */
+            connection: string;
+            /** @description The id of the Slack workspace. */
+            team_id: string;
+        };
         /** @description How a provider's `connections` limit a broadcast. */
         ConnectionLimit: {
             /**
@@ -4312,6 +4427,59 @@ export interface components {
             environment?: string;
             /** @description The device id, if it is a stored device. */
             id?: string;
+        };
+        /** @description A delivery was created, reached an outcome or was requeued. The `type` ends in the new state. If the sink's `events` lists `seen`, `opened` or `clicked`, it can end in those too. */
+        DeliveryEvent: {
+            data: components["schemas"]["DeliveryEventData"];
+            /** @example application/json */
+            datacontenttype: string;
+            /** @description The same in every copy of the event. Use it to drop duplicates. */
+            id: string;
+            /**
+             * @description `/belfry/TENANT/ENVIRONMENT`
+             * @example /belfry/default/live
+             */
+            source: string;
+            /** @example 1.0 */
+            specversion: string;
+            /** @description The id of the notification, run or brand that the event is about. A late reply has none. */
+            subject?: string;
+            /**
+             * Format: date-time
+             * @description When it happened.
+             */
+            time: string;
+            /** @description The W3C trace context of the original request, if it had one. */
+            traceparent?: string;
+            /** @example belfry.delivery.accepted */
+            type: string;
+        };
+        /** @description What happened to a delivery. */
+        DeliveryEventData: {
+            brand: string | null;
+            group: string | null;
+            /** @description The request's `metadata`. */
+            metadata: Record<string, unknown> | null;
+            /** @description Your id for the person. Null if the request named only an address. */
+            recipient: string | null;
+            reference: string | null;
+            scope: string | null;
+            template: string | null;
+            /** @description Absent unless a workflow sent the message. */
+            workflow?: components["schemas"]["EventWorkflowStep"];
+        } & {
+            channel: components["schemas"]["Channel"];
+            class: string;
+            delivery: string;
+            notification: string;
+            /** @description A sentence that explains the state. Null if the delivery has changed again since the event. */
+            reason: string | null;
+            /**
+             * Format: int64
+             * @description Grows with each change of the delivery. Use it to order the delivery's events.
+             */
+            revision: number;
+            state: components["schemas"]["State"];
         };
         /** @description A stored destination. */
         Destination: {
@@ -4693,6 +4861,14 @@ export interface components {
         };
         EventSourceList: {
             data: components["schemas"]["EventSource"][];
+        };
+        /** @description The workflow step that sent a message. */
+        EventWorkflowStep: {
+            /** @description The workflow's name, or `@topic` for a topic notification. */
+            name: string;
+            /** @description The id of the run. */
+            run: string;
+            step: string;
         };
         ExportPage: {
             /** @description Present on the first page if the recipient is blocked. */
@@ -6882,6 +7058,68 @@ export interface components {
             /** @description Number of deliveries that this call requeued. */
             replayed: number;
         };
+        /** @description Someone answered an SMS or a WhatsApp message. Published if the sink's `events` lists `reply`. */
+        ReplyEvent: {
+            data: components["schemas"]["ReplyEventData"];
+            /** @example application/json */
+            datacontenttype: string;
+            /** @description The same in every copy of the event. Use it to drop duplicates. */
+            id: string;
+            /**
+             * @description `/belfry/TENANT/ENVIRONMENT`
+             * @example /belfry/default/live
+             */
+            source: string;
+            /** @example 1.0 */
+            specversion: string;
+            /** @description The id of the notification, run or brand that the event is about. A late reply has none. */
+            subject?: string;
+            /**
+             * Format: date-time
+             * @description When it happened.
+             */
+            time: string;
+            /** @description The W3C trace context of the original request, if it had one. */
+            traceparent?: string;
+            /** @example belfry.reply.received */
+            type: string;
+        };
+        /**
+         * @description What a person answered by SMS or WhatsApp, and the last message to them from that sender. A late reply, which comes
+         *     more than 72 hours after that message, has only its `recipient` and `brand`.
+         */
+        ReplyEventData: {
+            brand: string | null;
+            group: string | null;
+            /** @description The request's `metadata`. */
+            metadata: Record<string, unknown> | null;
+            /** @description Your id for the person. Null if the request named only an address. */
+            recipient: string | null;
+            reference: string | null;
+            scope: string | null;
+            template: string | null;
+            /** @description Absent unless a workflow sent the message. */
+            workflow?: components["schemas"]["EventWorkflowStep"];
+        } & {
+            /** @description The payload of the button that the person pressed. */
+            button: string | null;
+            channel: components["schemas"]["Channel"];
+            class: string | null;
+            delivery: string | null;
+            /** @description The person's number. Null if the provider withholds it. */
+            from: string | null;
+            /** @description `stop` or `start`, if the text also acted as one. */
+            keyword: string | null;
+            notification: string | null;
+            /** @description At most 4,096 characters. */
+            text: string;
+            /** @description Your number. */
+            to: string;
+            /** @description For a workflow's message, the id of its trigger. Null after a batch of several, or once the trigger has expired. */
+            trigger: string | null;
+            /** @description That trigger's `data`. Absent if `trigger` is null. */
+            trigger_data?: Record<string, any>;
+        };
         Resolve: {
             to: components["schemas"]["ResolvedTo"];
             /** @description The reason, recorded in the timeline. */
@@ -6964,6 +7202,46 @@ export interface components {
              * @description Line number in the file, starting at 1.
              */
             line: number;
+        };
+        /** @description A workflow run ended. Published if the sink's `events` lists `run`. */
+        RunEvent: {
+            data: components["schemas"]["RunEventData"];
+            /** @example application/json */
+            datacontenttype: string;
+            /** @description The same in every copy of the event. Use it to drop duplicates. */
+            id: string;
+            /**
+             * @description `/belfry/TENANT/ENVIRONMENT`
+             * @example /belfry/default/live
+             */
+            source: string;
+            /** @example 1.0 */
+            specversion: string;
+            /** @description The id of the notification, run or brand that the event is about. A late reply has none. */
+            subject?: string;
+            /**
+             * Format: date-time
+             * @description When it happened.
+             */
+            time: string;
+            /** @description The W3C trace context of the original request, if it had one. */
+            traceparent?: string;
+            /** @example belfry.run.ended */
+            type: string;
+        };
+        /** @description How a workflow run ended. */
+        RunEventData: {
+            /** @description For a `merged` run, the id of the run that continues its batch. */
+            merged_into: string | null;
+            /** @description Null once the run has expired or the person has been erased. */
+            recipient: string | null;
+            run: string;
+            /** @description `completed`, `stopped`, `throttled`, `cancelled`, `merged`, `dropped` or `failed`. */
+            state: string;
+            trigger: string;
+            /** @description The version of the workflow that the run used. */
+            version: string;
+            workflow: string;
         };
         /** @description Why a run failed. */
         RunFailure: {
@@ -17598,6 +17876,122 @@ export interface operations {
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
             503: components["responses"]["store_unavailable.metered"];
+        };
+    };
+    connection_event: {
+        parameters: {
+            query?: never;
+            header: {
+                /** @description The same in every attempt to publish the event. */
+                "webhook-id": string;
+                /** @description When this attempt was signed, in seconds since 1970. */
+                "webhook-timestamp": string;
+                /** @description Signatures of the id, the timestamp and the body. Verify them with a Standard Webhooks library. */
+                "webhook-signature": string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/cloudevents+json": components["schemas"]["ConnectionEvent"];
+            };
+        };
+        responses: {
+            /** @description The event was received. After any other answer, or none in 10 seconds, it is sent again. */
+            "2XX": {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    delivery_event: {
+        parameters: {
+            query?: never;
+            header: {
+                /** @description The same in every attempt to publish the event. */
+                "webhook-id": string;
+                /** @description When this attempt was signed, in seconds since 1970. */
+                "webhook-timestamp": string;
+                /** @description Signatures of the id, the timestamp and the body. Verify them with a Standard Webhooks library. */
+                "webhook-signature": string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/cloudevents+json": components["schemas"]["DeliveryEvent"];
+            };
+        };
+        responses: {
+            /** @description The event was received. After any other answer, or none in 10 seconds, it is sent again. */
+            "2XX": {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    reply_event: {
+        parameters: {
+            query?: never;
+            header: {
+                /** @description The same in every attempt to publish the event. */
+                "webhook-id": string;
+                /** @description When this attempt was signed, in seconds since 1970. */
+                "webhook-timestamp": string;
+                /** @description Signatures of the id, the timestamp and the body. Verify them with a Standard Webhooks library. */
+                "webhook-signature": string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/cloudevents+json": components["schemas"]["ReplyEvent"];
+            };
+        };
+        responses: {
+            /** @description The event was received. After any other answer, or none in 10 seconds, it is sent again. */
+            "2XX": {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    run_event: {
+        parameters: {
+            query?: never;
+            header: {
+                /** @description The same in every attempt to publish the event. */
+                "webhook-id": string;
+                /** @description When this attempt was signed, in seconds since 1970. */
+                "webhook-timestamp": string;
+                /** @description Signatures of the id, the timestamp and the body. Verify them with a Standard Webhooks library. */
+                "webhook-signature": string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/cloudevents+json": components["schemas"]["RunEvent"];
+            };
+        };
+        responses: {
+            /** @description The event was received. After any other answer, or none in 10 seconds, it is sent again. */
+            "2XX": {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
         };
     };
 }

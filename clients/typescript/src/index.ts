@@ -28,6 +28,10 @@ export type NewTopicNotification = Schemas["NewTopicNotification"];
 export type Trigger = Schemas["Trigger"];
 export type NewWorkflowEvent = Schemas["NewWorkflowEvent"];
 export type WorkflowRun = Schemas["WorkflowRun"];
+export type DeliveryEvent = Schemas["DeliveryEvent"];
+export type RunEvent = Schemas["RunEvent"];
+export type ReplyEvent = Schemas["ReplyEvent"];
+export type ConnectionEvent = Schemas["ConnectionEvent"];
 
 /** A trigger that the server has stored durably. `replayed` and `home` are as in `Accepted`. */
 export type Triggered = Schemas["TriggerReceipt"] & { replayed: boolean; home: string };

@@ -14,6 +14,7 @@ mod pooler;
 mod rabbitmq;
 mod redis_streams;
 mod routes;
+pub(crate) mod schema;
 mod sqs;
 mod webhook_sink;
 

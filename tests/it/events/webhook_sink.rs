@@ -10,6 +10,7 @@ use serde_json::json;
 use tokio::runtime::Runtime;
 
 use super::dead_letters::email_request;
+use super::schema::assert_documented;
 use super::{redis_store_config, wait_for_readiness_detail};
 use crate::concurrently::for_each_concurrently;
 use crate::server::LiveServer;
@@ -42,6 +43,7 @@ fn unconfirmed_sink_events_survive_a_restart_and_do_not_block_others() {
             (&first_event["subject"], &first_event["data"]["reason"]),
             (&json!(id), &node.wait_until_terminal(&id)["deliveries"][0]["reason"])
         );
+        assert_documented("delivery_event", &first_event);
         node.restart(&config(&new_stub.url));
         node.send("two", &email_request("bob"));
         let mut requests = std::iter::repeat_with(|| new_stub.next_request());
@@ -98,4 +100,6 @@ fn a_sink_receives_the_seen_and_run_ended_events_that_it_subscribes_to() {
         (&seen_event["type"], &seen_event["data"]["workflow"]["run"]),
         (&json!("belfry.delivery.seen"), &run_ended_event["subject"])
     );
+    assert_documented("run_event", &run_ended_event);
+    assert_documented("delivery_event", &seen_event);
 }

@@ -215,6 +215,7 @@ fn a_revoked_token_raises_an_event_and_holds_only_its_brand_until_it_reconnects(
     let event = app.receiver.next_request();
     assert_eq!(event.json()["type"], "belfry.connection.revoked");
     assert_eq!(event.json()["data"], json!({"connection": "slack", "brand": "acme", "team_id": "Tacme"}));
+    crate::events::schema::assert_documented("connection_event", &event.json());
     event.respond(200, &json!({}));
     app.connect("acme", SCOPES);
     app.expect(POST).respond(200, &posted());

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::twilio_app::{AUTH_TOKEN, CODE_SENDER, MAIN_SENDER, PUBLIC_URL, TwilioApp, compute_signature};
 use super::{ANN_PHONE, expect_final_state, sms_request};
 use crate::concurrently::for_each_concurrently;
+use crate::events::schema::assert_documented;
 
 const BOB_PHONE: &str = "+46707654321";
 const SQLITE: &str = "store.sqlite.path = '{dir}/belfry.db'\n";
@@ -228,6 +229,7 @@ fn a_reply_to_a_workflow_names_the_trigger_with_its_data() {
     let events = replies.publish();
     let triggers = events.iter().map(|event| json!([event["data"]["trigger"], event["data"]["trigger_data"]]));
     assert_eq!(Vec::from_iter(triggers), expected);
+    assert_documented("reply_event", &events[0]);
 }
 
 #[test]
@@ -265,6 +267,7 @@ fn a_late_reply_has_no_subject_and_is_published_only_if_one_tenant_used_the_send
     assert_eq!(identity(&events[1]), json!([true, "timely", "default"]));
     let fields = |event: &Value| BTreeSet::from_iter(event["data"].as_object().unwrap().keys().cloned());
     assert_eq!(fields(&events[0]), fields(&events[1]));
+    assert_documented("reply_event", &events[0]);
 }
 
 #[test]

@@ -124,6 +124,11 @@ const GROUPS: &[(&str, &[Section])] = &[
                 title: "Event sources",
                 description: "Manage the queues that Belfry reads events from",
             },
+            Section {
+                tag: "events",
+                title: "Status events",
+                description: "The CloudEvents that Belfry publishes to a sink, at least once and in any order",
+            },
         ],
     ),
     (

@@ -2,6 +2,7 @@
 
 /// The table of contents: tag groups and the order of operations.
 mod contents;
+mod events;
 mod examples;
 mod pages;
 mod repeats;
@@ -34,6 +35,7 @@ struct BaseDocument;
 pub fn document() -> OpenApi {
     let mut document = base_document().merge_from(Operations::openapi());
     finalize(&mut document);
+    events::add_webhooks(&mut document);
     document
 }
 

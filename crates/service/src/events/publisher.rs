@@ -230,7 +230,7 @@ impl Publisher {
         for revocation in self.connections.unpublished(&self.owner, &self.sink_name).await? {
             batch.lag += 1;
             batch.pending.push(EventLocation::Revocation(revocation.id));
-            batch.events.push(outbound::to_revocation_event(&self.owner, revocation));
+            batch.events.push(outbound::to_revocation_event(&self.owner, &revocation));
         }
         Ok(())
     }

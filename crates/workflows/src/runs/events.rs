@@ -10,21 +10,20 @@ use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::events::{OutboundEvent, STRUCTURED_CONTENT_TYPE};
+use belfry_core::ports::events::OutboundEvent;
 use belfry_core::ports::journal::JOURNAL_LEASE;
 use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
 use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
 use belfry_domain::workflow::{RunEnd, RunId, TriggerId};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
-use belfry_request::instant::rfc3339;
+use belfry_service::events::envelope::Envelope;
+use belfry_service::events::payloads::{RUN_EVENT_TYPE, RunEventData};
 use belfry_service::workflows::RunEventBatch;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use super::record::{ActiveRun, Run};
 use crate::lists::{List, MAX_PAGE_SIZE, list_keys};
 
-const EVENT_TYPE: &str = "belfry.run.ended";
 /// Counts the events that a sink has yet to confirm.
 const LAG_COUNTER: &str = "waiting";
 
@@ -52,28 +51,19 @@ impl RunEvent {
     }
 
     fn to_cloud_event(&self, recipient: Option<&String>) -> OutboundEvent {
-        let (id, subject) = (format!("{}-{}-{}", self.run, self.ended_at.0, self.outcome), self.run.to_string());
-        let mut event = json!({
-            "specversion": "1.0", "id": id, "type": EVENT_TYPE, "subject": subject, "source": self.source,
-            "time": rfc3339(self.ended_at), "datacontenttype": "application/json",
-            "data": {
-                "run": subject, "trigger": self.trigger, "workflow": self.workflow, "version": self.version,
-                "state": self.outcome, "merged_into": self.merged_into, "recipient": recipient,
-            },
-        });
-        let mut headers = vec![("content-type".into(), STRUCTURED_CONTENT_TYPE.into())];
-        if let Some(traceparent) = &self.traceparent {
-            event["traceparent"] = json!(traceparent);
-            headers.push(("traceparent".into(), traceparent.clone()));
-        }
-        OutboundEvent {
-            id,
-            event_type: EVENT_TYPE.into(),
-            subject,
-            headers,
-            body: event.to_string(),
-            fallback_body: None,
-        }
+        let id = format!("{}-{}-{}", self.run, self.ended_at.0, self.outcome);
+        let data = RunEventData {
+            run: self.run.to_string(),
+            trigger: self.trigger.to_string(),
+            workflow: &self.workflow,
+            version: self.version.to_string(),
+            state: &self.outcome,
+            merged_into: self.merged_into.map(|run| run.to_string()),
+            recipient: recipient.map(String::as_str),
+        };
+        Envelope::new(id, RUN_EVENT_TYPE, self.source.clone(), self.ended_at)
+            .about(self.run.to_string(), self.traceparent.clone())
+            .to_event(&data)
     }
 }
 

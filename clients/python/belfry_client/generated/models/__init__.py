@@ -54,6 +54,8 @@ from .code_checked import CodeChecked
 from .code_holder import CodeHolder
 from .code_sent import CodeSent
 from .code_status import CodeStatus
+from .connection_event import ConnectionEvent
+from .connection_event_data import ConnectionEventData
 from .connection_limit import ConnectionLimit
 from .consent import Consent
 from .consent_value import ConsentValue
@@ -72,6 +74,9 @@ from .dead_token import DeadToken
 from .dead_tokens import DeadTokens
 from .delivery import Delivery
 from .delivery_device import DeliveryDevice
+from .delivery_event import DeliveryEvent
+from .delivery_event_data import DeliveryEventData
+from .delivery_event_data_metadata_type_0 import DeliveryEventDataMetadataType0
 from .destination import Destination
 from .destination_page import DestinationPage
 from .device import Device
@@ -96,6 +101,7 @@ from .event_route import EventRoute
 from .event_source import EventSource
 from .event_source_list import EventSourceList
 from .event_source_outcomes import EventSourceOutcomes
+from .event_workflow_step import EventWorkflowStep
 from .export_page import ExportPage
 from .export_page_preferences import ExportPagePreferences
 from .exported_notification import ExportedNotification
@@ -295,6 +301,10 @@ from .release_held import ReleaseHeld
 from .remembered import Remembered
 from .replay import Replay
 from .replayed import Replayed
+from .reply_event import ReplyEvent
+from .reply_event_data import ReplyEventData
+from .reply_event_data_metadata_type_0 import ReplyEventDataMetadataType0
+from .reply_event_data_trigger_data import ReplyEventDataTriggerData
 from .resolve import Resolve
 from .resolved_to import ResolvedTo
 from .resubscription import Resubscription
@@ -304,6 +314,8 @@ from .routed_request import RoutedRequest
 from .routed_request_request_type_0 import RoutedRequestRequestType0
 from .row_only import RowOnly
 from .row_problem import RowProblem
+from .run_event import RunEvent
+from .run_event_data import RunEventData
 from .run_failure import RunFailure
 from .run_notification import RunNotification
 from .run_step import RunStep
@@ -478,6 +490,8 @@ __all__ = (
     "CodeHolder",
     "CodeSent",
     "CodeStatus",
+    "ConnectionEvent",
+    "ConnectionEventData",
     "ConnectionLimit",
     "Consent",
     "ConsentValue",
@@ -496,6 +510,9 @@ __all__ = (
     "DeadTokens",
     "Delivery",
     "DeliveryDevice",
+    "DeliveryEvent",
+    "DeliveryEventData",
+    "DeliveryEventDataMetadataType0",
     "Destination",
     "DestinationPage",
     "Device",
@@ -520,6 +537,7 @@ __all__ = (
     "EventSource",
     "EventSourceList",
     "EventSourceOutcomes",
+    "EventWorkflowStep",
     "ExportedNotification",
     "ExportedNotificationContent",
     "ExportedNotificationTo",
@@ -719,6 +737,10 @@ __all__ = (
     "Remembered",
     "Replay",
     "Replayed",
+    "ReplyEvent",
+    "ReplyEventData",
+    "ReplyEventDataMetadataType0",
+    "ReplyEventDataTriggerData",
     "Resolve",
     "ResolvedTo",
     "Resubscription",
@@ -728,6 +750,8 @@ __all__ = (
     "RouteTestReport",
     "RowOnly",
     "RowProblem",
+    "RunEvent",
+    "RunEventData",
     "RunFailure",
     "RunNotification",
     "RunStep",

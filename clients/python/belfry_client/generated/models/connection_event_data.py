@@ -1,0 +1,78 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+T = TypeVar("T", bound="ConnectionEventData")
+
+
+@_attrs_define
+class ConnectionEventData:
+    """The connection whose token the service rejected.
+
+    Attributes:
+        brand (str):
+        connection (str):
+        team_id (str): The id of the Slack workspace.
+    """
+
+    brand: str
+    connection: str
+    team_id: str
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        brand = self.brand
+
+        connection = self.connection
+
+        team_id = self.team_id
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "brand": brand,
+                "connection": connection,
+                "team_id": team_id,
+            }
+        )
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        brand = d.pop("brand")
+
+        connection = d.pop("connection")
+
+        team_id = d.pop("team_id")
+
+        connection_event_data = cls(
+            brand=brand,
+            connection=connection,
+            team_id=team_id,
+        )
+
+        connection_event_data.additional_properties = d
+        return connection_event_data
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties
