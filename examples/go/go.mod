@@ -1,3 +1,5 @@
 module example.com/shop
 
-go 1.19
+go 1.24
+
+require github.com/standard-webhooks/standard-webhooks/libraries v1.3.0
