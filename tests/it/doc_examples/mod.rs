@@ -67,8 +67,9 @@ fn email() {
 
 macro_rules! guides {
     ($($test:ident: $page:literal,)*) => {
-        // A group heading in the summary has an empty link. `scripts/check-recipes` runs testing.md.
-        const GUIDES: &[&str] = &["", "quickstart.md", "email.md", "testing.md", $($page),*];
+        // A group heading in the summary has an empty link. `scripts/check-recipes` runs testing.md, and
+        // `scripts/check-languages` runs go-and-java.md.
+        const GUIDES: &[&str] = &["", "quickstart.md", "email.md", "testing.md", "go-and-java.md", $($page),*];
         $(
             #[test]
             fn $test() {
