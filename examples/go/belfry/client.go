@@ -40,7 +40,7 @@ func NewClient(baseURL, apiKey string) *Client {
 	}
 }
 
-// RefusedError is a response other than 2xx. After any other error, Belfry may have accepted the request.
+// RefusedError is a response other than 2xx. After a 5xx or another kind of error, Belfry may have accepted the request.
 type RefusedError struct {
 	Status     int           `json:"-"`
 	Code       string        `json:"code"` // Such as "key_reused". It is empty if a proxy responded.

@@ -16,6 +16,7 @@ const maxEventBytes = 1 << 20
 
 // Delivery is the status of a notification on one channel.
 type Delivery struct {
+	ID           string `json:"delivery"`
 	Notification string `json:"notification"`
 	Channel      string `json:"channel"`
 	State        string `json:"state"`

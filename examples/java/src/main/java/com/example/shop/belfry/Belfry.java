@@ -22,8 +22,9 @@ import java.util.concurrent.TimeoutException;
  * Calls Belfry's HTTP API. Share one instance between threads. A request is a map with the fields
  * that your server lists at /docs.
  *
- * <p>A response other than 2xx is a {@link RefusedException}. After another {@link IOException},
- * Belfry may have accepted the request. It is always safe to call again with the same key.
+ * <p>A response other than 2xx is a {@link RefusedException}. After a 5xx or another
+ * {@link IOException}, Belfry may have accepted the request. It is always safe to call again with
+ * the same key.
  */
 public final class Belfry {
   static final ObjectMapper JSON =

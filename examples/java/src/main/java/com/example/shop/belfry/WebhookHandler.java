@@ -2,6 +2,7 @@ package com.example.shop.belfry;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.fasterxml.jackson.annotation.JsonProperty;
 import com.standardwebhooks.Webhook;
 import com.standardwebhooks.exceptions.EmptyWebhookSecretException;
 import com.standardwebhooks.exceptions.WebhookVerificationException;
@@ -17,7 +18,12 @@ public final class WebhookHandler {
   private static final int MAX_EVENT_BYTES = 1 << 20;
 
   /** The status of a notification on one channel. The revision orders a delivery's events. */
-  public record Delivery(String notification, String channel, String state, long revision) {}
+  public record Delivery(
+      @JsonProperty("delivery") String id,
+      String notification,
+      String channel,
+      String state,
+      long revision) {}
 
   private final Webhook verifier;
   private final BiConsumer<String, Delivery> listener;
