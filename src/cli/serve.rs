@@ -275,6 +275,7 @@ impl StartupInfo<'_> {
         if !self.roles.has(Role::Api) {
             return format!("{}\n\n  Operations {url}/readyz?verbose and {url}/metrics\n\n", bold(&headline));
         }
+        // The token is in the URL's fragment, which browsers do not send to servers.
         let setup_fragment = self.setup_token.as_ref().map(|token| format!("#first/{token}")).unwrap_or_default();
         let key_line = match (self.key, &self.key_file) {
             (Some(key), Some(path)) => format!(

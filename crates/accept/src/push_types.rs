@@ -1,5 +1,9 @@
 //! Selects the APNs tokens for a push's type. A template decides the type only when it is rendered, so a request to
 //! somebody who has a token with a `push_type` is validated once more after that.
+//!
+//! The type must be known at accept, because it decides whether the person has a device at all, and so whether the
+//! class falls back to another channel. A separate request field would save the second validation, but could contradict
+//! the payload.
 
 use belfry_core::message::{PushType, RenderedContent};
 use belfry_domain::ChannelKind;
@@ -24,6 +28,7 @@ impl TokenSelection {
     }
 
     /// Keeps the devices with the push's type, or else those without one. Only APNs devices are ever removed.
+    /// Otherwise an iPhone's `voip` token would silence the same person's Android phone.
     pub fn retain<T>(&mut self, devices: &mut Vec<T>, describe: impl Fn(&T) -> (ChannelKind, Option<PushType>)) {
         let mut device_types = devices.iter().filter_map(|device| describe(device).1);
         self.depends_on_type |= device_types.clone().next().is_some();

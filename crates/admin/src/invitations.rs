@@ -1,5 +1,8 @@
 //! Single-use links with which colleagues choose their own password. An invitation is a user without a password, so
 //! one write to the users' document both spends it and creates the account.
+//!
+//! The admin chooses the user name, because test messages are sent to it. Removing the user revokes the link, and an
+//! expired invitation counts towards `MAX_USERS` until then.
 
 use std::time::Duration;
 

@@ -1,5 +1,9 @@
 //! RabbitMQ transport (AMQP 0-9-1). The library's automatic recovery is off, because a delivery tag is meaningless on
 //! another channel.
+//!
+//! Streams are refused as sources. Over this protocol, a stream keeps no position and gives every event to every
+//! reader, so Belfry would have to store offsets and elect one reader. A quorum queue on the same exchange needs
+//! neither.
 
 use std::time::Duration;
 

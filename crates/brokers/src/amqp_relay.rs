@@ -2,6 +2,8 @@
 //! as a binary UUID as `correlation_id`). lapin closes the connection on invalid UTF-8 or deep nesting, and the same
 //! message is redelivered first after each reconnect. lapin accepts only a socket, not an arbitrary stream, so it
 //! connects to this relay on loopback, which sanitises such parts. Lengths and bodies are unchanged.
+//!
+//! The relay works around lapin 4.13. Delete it once lapin tolerates such properties.
 
 use std::io;
 use std::sync::Arc;

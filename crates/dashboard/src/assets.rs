@@ -1,4 +1,6 @@
 //! Serves the files of `dashboard/dist` and the SDK packages under `/admin`. `build.rs` embeds and compresses them.
+//!
+//! The dashboard's own routes are in the URL's fragment, so the server needs no fallback route.
 
 use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};

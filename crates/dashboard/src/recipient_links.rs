@@ -1,5 +1,7 @@
 //! Links to a recipient's page that colleagues can share. A link holds the recipient's id in encrypted form, because
 //! the id may be an address. It stops working when its encryption key is removed.
+//!
+//! Nothing is stored for a link, so it needs no index and leaves nothing to erase.
 
 use axum::Json;
 use axum::extract::State;

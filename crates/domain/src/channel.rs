@@ -1,5 +1,8 @@
 //! The channels, and the table of what differs between them. Code that treats several channels alike reads
 //! [`ChannelKind::spec`] instead of naming them.
+//!
+//! Content is deliberately an exhaustive `match`, and requests have one named field per channel. The compiler finds
+//! those places when a channel is added, and the fields give the OpenAPI schema.
 
 use crate::lane::named_enum;
 

@@ -67,6 +67,8 @@ impl AsMut<Self> for ChannelToggles {
 }
 
 /// One recipient's preferences.
+///
+/// The stored form stays compatible with that of version 0.4, so that no record needs migrating.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Preferences {

@@ -1,5 +1,8 @@
 //! When a moved record and its content expire. The rules are those of the live stores' purge
 //! ([`belfry_core::ports::deliveries::PurgeRequest`]), applied in advance.
+//!
+//! The expiry is fixed when the record moves, so that its tombstone and its row agree and a partition can be dropped
+//! whole.
 
 use std::time::Duration;
 

@@ -217,7 +217,8 @@ impl<T> FieldType<Vec<T>> for Vec<T> {
 /// ```
 ///
 /// Each field has a [`Rule`], for which the functions of [`rules`](super::rules) are in scope. An `Option` is `None`,
-/// and a `Vec` is empty, if the value is absent or invalid. A [`Field`] tells the two apart.
+/// and a `Vec` is empty, if the value is absent or invalid. A [`Field`] tells the two apart. A required field is an
+/// `Option` too, because checks across fields run even if some fields are invalid.
 ///
 /// - `struct Name<'a>` can borrow from the request's text.
 /// - `struct Name as Other` names the schema.

@@ -1,4 +1,7 @@
 //! The contract tests that every store must pass, and the harness that other tests use to get a fresh store.
+//!
+//! They have their own crate. Beside the store traits, they would bring proptest and the test servers into the product,
+//! or need a Cargo feature.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests fail by panicking and use the real clock")]
 

@@ -1,5 +1,7 @@
 //! Search terms: 64-bit hashes of an owner, a field and a value. They are stored, so the hash and the field names must
 //! never change. A collision only costs time, because results are checked against the records themselves.
+//!
+//! Selective filters share one index of these hashes, so a record has entries only for the values that it has.
 
 use std::collections::BTreeMap;
 

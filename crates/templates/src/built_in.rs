@@ -3,6 +3,8 @@
 //!
 //! Built-in templates use only filters that every release has, because during a rolling upgrade an older node may
 //! render a newer version from the store.
+//!
+//! `login_code` has no WhatsApp part, because each business has its own approved template.
 
 pub const BUILT_IN_FILES: &[(&str, &str)] = &[
     ("_shared/amounts.txt", include_str!("../../../templates/_shared/amounts.txt")),

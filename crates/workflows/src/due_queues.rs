@@ -18,6 +18,7 @@ use crate::WORK_LEASE;
 pub(crate) const IDLE_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between scans while polls find work.
 const BUSY_SCAN_INTERVAL: Duration = Duration::from_millis(100);
+/// Larger polls would save a little CPU time, but take more memory.
 pub(crate) const MAX_TRIGGERS_PER_POLL: u16 = 32;
 pub(crate) const MAX_RUNS_PER_POLL: u16 = 128;
 /// Keeps a poll small on a sharded store, which may return a record per queue and shard whatever the limit.

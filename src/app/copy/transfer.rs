@@ -219,7 +219,8 @@ impl<'a> Transfer<'a> {
                 copied.recipient_hash = hashes.recipient_hash;
                 copied.collapse_groups = hashes.collapse_groups;
             }
-            // Without its shares, an unreadable record still counts in the totals.
+            // A run's share of its trigger's counters moves to the run's new shard, because it will be subtracted
+            // there. Without its shares, an unreadable record still counts in the totals.
             Item::Record { key, body, counters, .. } => {
                 *counters = trigger_counter_shares(&self.vault.open_record(*key, body).unwrap_or_default());
             }

@@ -19,7 +19,8 @@ type View = ListQuery & { watchers: number };
 
 /**
  * A recipient's messages. Each change, including a removal, reloads the visible lists instead of patching them, which
- * keeps them full and in order.
+ * keeps them full and in order. The stream does not give a message's position, so a patched list would drift. Reloading
+ * costs one request per change, tab and filter.
  */
 export class InboxStore extends Store<InboxData> {
   readonly #pageSize: number;

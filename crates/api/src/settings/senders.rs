@@ -26,6 +26,7 @@ use crate::state::SharedApi;
 )]
 pub(crate) async fn check(
     State(api): State<SharedApi>,
+    // Only an operator may check, so that no tenant can cause a DNS query.
     auth: Authorized<CanAdmin>,
     Id(name): Id<String>,
 ) -> Result<Json<SenderCheck>, Problem> {

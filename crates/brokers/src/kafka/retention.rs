@@ -3,6 +3,9 @@
 //!
 //! A gap between two messages proves nothing, since compaction and transactions leave gaps too. The proof is that the
 //! broker refuses an offset as out of range. librdkafka then moves to the earliest offset, and says so only in its log.
+//!
+//! Comparing the committed and earliest offsets instead would count a loss on every node, and would miss it if a reader
+//! committed first.
 
 use std::collections::BTreeMap;
 

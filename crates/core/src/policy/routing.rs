@@ -1,4 +1,7 @@
 //! Routes by class, tenant and brand: which of a channel's providers may send a message.
+//!
+//! A delivery stores its provider and not its route, which each attempt finds again. Routes therefore need no names and
+//! can be edited freely. They have no selector for countries, because it would repeat the providers' own lists.
 
 use belfry_domain::ending::{FallbackChannels, OutboxUse};
 use belfry_domain::{ChannelKind, Delivery, Notification, NotificationId, failover};

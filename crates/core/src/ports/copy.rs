@@ -80,6 +80,7 @@ impl Kind {
 
 /// A notification in any state.
 pub struct CopiedNotification {
+    /// An import keeps its position exactly, because history rows and search cursors hold it.
     pub whole: WholeRecord,
     /// The fence of each delivery's latest claim.
     pub fences: Vec<u64>,

@@ -33,6 +33,7 @@ where
                 reported_works = report.states.keys().copied().collect();
                 context.findings.publish(report.states, context.clock.monotonic(), next_probe_at + GRACE_PERIOD);
             }
+            // One unavailable shard fails the whole probe, and polling lets the other shards' work continue.
             // The workers now poll, and report the error themselves.
             Err(_) => context.findings.withdraw(&reported_works),
         }

@@ -19,6 +19,7 @@ const MIN_TRIAL_INTERVAL: Duration = Duration::from_secs(60);
 /// Long, because each failed trial may park a message.
 const MAX_TRIAL_INTERVAL: Duration = Duration::from_secs(30 * 60);
 /// Below high priority, how long after its previous call a message's last resend may become a trial.
+/// On a quiet installation every trial spends a real message's resend, so the last one is held back.
 const LAST_RESEND_DELAY: Duration = Duration::from_secs(15 * 60);
 /// The least time between a server error and the first resend, at high priority and below it.
 const URGENT_FIRST_RESEND_DELAY: Duration = Duration::from_secs(5);

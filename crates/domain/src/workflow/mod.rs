@@ -52,4 +52,5 @@ pub use wait::{EVENT_RETRY_PERIOD, WaitStep, WaitTarget, Waiter, parse_event_nam
 pub use crate::key::{BatchId, RunId, TriggerId};
 
 /// Follows the name of a workflow in its test triggers.
+/// The separate name keeps a test's batches, throttles and cancel keys apart from the live ones.
 pub const TEST_SUFFIX: &str = "@test";

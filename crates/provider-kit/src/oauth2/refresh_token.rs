@@ -1,4 +1,7 @@
 //! Tracks a refresh token that the authorization server may replace whenever it is used.
+//!
+//! A replaced token is written back to its file and not to the store, because alerts and `doctor` must work without the
+//! store.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

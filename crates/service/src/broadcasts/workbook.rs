@@ -1,4 +1,6 @@
 //! Reads an uploaded workbook in a sandbox process, a few rows ahead of the store.
+//!
+//! The workbook gets a child process of its own, because its rows are read only as fast as they are stored.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;

@@ -1,4 +1,6 @@
 //! The number for `badge_from: "unread"`. It is stored before the first call, so that a resend has the same payload.
+//!
+//! It is not counted at accept, because that count would be stale after a wait such as quiet hours.
 
 use std::sync::Arc;
 use std::time::Duration;

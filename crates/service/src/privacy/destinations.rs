@@ -1,4 +1,5 @@
 //! Erases stored destinations. Their addresses do not identify the person, because a team shares a chat or a webhook.
+//! An erasure therefore leaves what others sent to the same chat.
 
 use belfry_core::destination::{Destination, DestinationMap, concealed_address};
 use belfry_core::ports::StoreError;

@@ -40,6 +40,7 @@ impl ErasureStep<'_> {
         if let Some(inboxes) = self.privacy.inboxes.as_deref().filter(|_| !is_withdrawn)
             && let Ok(records) = inboxes.as_records().await?
         {
+            // Inbox messages are already rendered, so they are withdrawn whole, even if they have other actors too.
             records.withdraw(&self.owner, key, WithdrawalScope::EarlierRequests).await?;
         }
         Ok(())

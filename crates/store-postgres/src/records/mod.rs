@@ -1,5 +1,7 @@
 //! The record store. Each call runs one of the functions in `migrations/4.sql` and `8.sql`; the design is in
 //! `docs/decisions/history.md#workflow-records-can-live-in-postgres`.
+//!
+//! These records have no fixed expiry, so their tables are vacuumed early instead of partitioned.
 
 mod batcher;
 mod commit;

@@ -3,6 +3,9 @@
 //! Finished work leaves dead index entries at the head of its queue until the next vacuum, which a long transaction,
 //! such as a backup, can delay for hours. So a poll starts where the previous one ended, and only an occasional poll
 //! starts at the head, to find what another node has queued further in the past.
+//!
+//! The probe also reads each queue from its own start, because a single scan from one queue to the next would read the
+//! dead entries at their heads.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,7 @@
 //! Trace and span ids are derived by hashing, like all other ids, so a node can link to a span that another node
 //! created days ago without anything being stored.
+//!
+//! Storing span contexts would enlarge every record. Without them, a link can point to a span that was never exported.
 
 use belfry_domain::{DeliveryId, NotificationId, sha256};
 use opentelemetry::trace::{SpanContext, SpanId, TraceFlags, TraceId, TraceState};

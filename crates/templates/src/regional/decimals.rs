@@ -12,6 +12,7 @@ const MAX_DIGITS: i16 = 400;
 /// Maximum digits after the decimal point.
 pub const MAX_DECIMAL_PLACES: i16 = 20;
 /// Percentage patterns by language, for exceptions to the default `{}%` and regions that differ from their language.
+/// They are derived from CLDR 48, because ICU4X has no stable API for the position of the percent sign.
 const PERCENT_PATTERNS: &[(&str, &[&str])] = &[
     ("{}%", &["de-CH", "de-LI", "es-AR", "es-CO", "es-MX", "es-US", "fr-CH"]),
     ("{}\u{200e}%\u{200e}", &["ar"]),

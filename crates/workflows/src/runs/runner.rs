@@ -169,6 +169,7 @@ impl StepRunner {
         self.batches.load_frequencies(&mut run).await?;
         if let Some(cancellation) = run.cancellation() {
             self.recover_sends(&mut run).await?;
+            // Messages are cancelled before their run is ended, so that both are repeated after a crash.
             self.run_records.cancel_unsent_messages(&run).await?;
             run.record.value.state.cancel_as(cancellation, self.clock.now());
         } else if work.is_some_and(|work| work.verdict(hold, &self.records) == Verdict::Fail) {

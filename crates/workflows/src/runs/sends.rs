@@ -246,6 +246,7 @@ impl Sends {
             }
             let Some(mut candidate) = candidate else { continue };
             if let Some(deadline) = send.class_deadline {
+                // Setting `expires_at` instead would override quiet hours and prevent a redrive.
                 candidate.expire_deliveries_by(deadline);
             }
             if candidate.problems().is_empty() {

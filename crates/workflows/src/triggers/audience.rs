@@ -112,6 +112,7 @@ impl FanOuts {
             remaining_capacity =
                 remaining_capacity.saturating_sub(u16::try_from(page.items.len().max(1)).unwrap_or(remaining_capacity));
             for subscriber in page.items {
+                // A mute decides who gets a run, so it cannot spare only some of the workflow's steps.
                 if subscriber.is_muted && !ignores_mutes {
                     skipped.muted += 1;
                 } else {

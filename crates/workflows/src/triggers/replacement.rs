@@ -34,7 +34,8 @@ pub(crate) struct Replacement {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sequence: Option<i64>,
     /// Without `sequence`: the highest among the earlier triggers. With it, all triggers have one order, so concurrent
-    /// ones agree on which stays.
+    /// ones agree on which stays. Comparing mixed pairs by rank alone would let three concurrent triggers cancel each
+    /// other in a circle.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     inherited_sequence: Option<i64>,
     /// Whether a higher sequence had arrived first, so that the trigger never started. Final once `is_pending` is false.

@@ -38,6 +38,7 @@ fn classify_error(error: &Value) -> Option<(ErrorKind, Reason)> {
         131_047 => (Permanent, ReasonCode::PolicyRefused, "the 24-hour window is closed; use a template"),
         130_472 | 131_049 | 131_063 => (Permanent, ReasonCode::PolicyRefused, "Meta withheld the marketing message"),
         // Not a STOP, which would also block login codes. Meta enforces this opt-out itself.
+        // Belfry does not store it, because it applies by the template's category at Meta, which Belfry does not know.
         131_050 => (Permanent, ReasonCode::Unsubscribed, "marketing is turned off in WhatsApp"),
         100 | 131_008 | 131_009 | 131_051 | 131_052 | 131_053 | 135_000 => {
             (Permanent, ReasonCode::ContentRefused, "a field is missing or invalid")

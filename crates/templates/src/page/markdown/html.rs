@@ -84,6 +84,7 @@ impl<'a> Writer<'a> {
                 self.text.autolink(&html).unwrap_or_else(|| escape(&html))
             }
             Event::Text(text) | Event::Code(text) | Event::Html(text) | Event::InlineHtml(text) => escape(&text),
+            // Unlike in CommonMark, every line break is kept, which people expect of a signature.
             Event::SoftBreak | Event::HardBreak if !is_alt_text => LINE_BREAK.to_owned(),
             Event::Rule => RULE.to_owned(),
             _ => " ".to_owned(),
