@@ -58,6 +58,8 @@ type Code struct {
 	Recipient string `json:"recipient"`
 	Purpose   string `json:"purpose"`
 	Binding   string `json:"binding,omitempty"` // What the code approves, such as one payment.
+	Template  string `json:"template,omitempty"`
+	Data      any    `json:"data,omitempty"` // For the template.
 }
 
 // SendCode sends a one-time code to the stored recipient. The state is "suppressed" if the code cannot reach them.
@@ -68,10 +70,10 @@ func (c *Client) SendCode(ctx context.Context, key string, code Code) (Receipt, 
 
 // CheckCode reports whether the user entered the right code, and uses it up if so. A wrong code is not an error.
 func (c *Client) CheckCode(ctx context.Context, code Code, entered string) (bool, error) {
-	check := struct {
-		Code
-		Entered string `json:"code"`
-	}{code, entered}
+	check := map[string]string{"recipient": code.Recipient, "purpose": code.Purpose, "code": entered}
+	if code.Binding != "" {
+		check["binding"] = code.Binding
+	}
 	// Belfry repeats its answer for a key. With a key that is not fresh and random, a code could be used twice.
 	checked, err := post[struct{ Valid bool }](ctx, c, "/v1/codes/check", rand.Text(), check)
 	return checked.Valid, err
