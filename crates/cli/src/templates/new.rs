@@ -42,10 +42,11 @@ pub fn run(context: &CommandContext, dir: &Path, args: &NewArgs) -> anyhow::Resu
                 print(&format!("wrote {}\n", file.display()))?;
             }
             print(&format!(
-                "\nEdit the files and check the result with `belfry templates preview {}{}`.\n\
-                 A running server loads them on SIGHUP or a restart.\n",
-                args.name,
-                context.config_flag()
+                "\nEdit the files and check the result with `belfry templates preview {name}{config_flag}`.\n\
+                 Publish them with `belfry templates push {name}{config_flag} --publish`. A server that has this folder \
+                 as `templates.path` also loads them on SIGHUP or a restart.\n",
+                name = args.name,
+                config_flag = context.config_flag()
             ))?;
         }
     }
