@@ -14,6 +14,8 @@ mod exports;
 mod fixture;
 mod format_0_4;
 mod format_0_5;
+mod format_0_7;
+mod format_scenario;
 mod history;
 mod installation;
 mod json;

@@ -6,8 +6,8 @@ use crate::json::stable_part;
 use crate::program::{copy_directory, env_var, repository_root};
 use crate::replay::{READ, REPEAT, RESUME, SEND};
 use crate::{
-    commands, config_keys, exports, format_0_4, format_0_5, history, scenario, source_literals, stored_names,
-    telemetry, workspace,
+    commands, config_keys, exports, format_0_4, format_0_5, format_0_7, history, scenario, source_literals,
+    stored_names, telemetry, workspace,
 };
 
 fn new_fixture() -> Fixture {
@@ -42,7 +42,8 @@ fn record_stores() {
     });
     workspace::record(&fixture);
     format_0_4::record(&fixture);
-    format_0_5::record(&fixture);
+    format_0_5::SCENARIO.record(&fixture);
+    format_0_7::SCENARIO.record(&fixture);
 }
 
 fn record_store(fixture: &Fixture, store: Store) {

@@ -12,13 +12,19 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, PASSWORD, expect_str};
 use crate::fixture::Fixture;
+use crate::format_scenario::{FormatScenario, OpenedStore};
 use crate::installation::{Installation, Store};
-use crate::json::{differences, stable_part};
-use crate::program::copy_directory;
 use runs::{AFTER_OUTAGE, BEFORE_OUTAGE};
 
-const DIRECTORY: &str = "format-0.5";
-const REPLAY_TIMES: [&str; 2] = ["2026-01-15T12:10:00Z", "2026-01-15T12:12:30Z"];
+pub const SCENARIO: FormatScenario<Services> = FormatScenario {
+    directory: "format-0.5",
+    marker: Marker::Format5,
+    replay_times: ["2026-01-15T12:10:00Z", "2026-01-15T12:12:30Z"],
+    resource_paths: "settings/providers/texts settings/alerts.to/ops settings/http/cors_origins \
+        settings/outbox/fallback workflows/invoice recipients/ida/runs recipients/zelda/runs inbox/yuri",
+    configure,
+    fill,
+};
 /// The invoice reminder and the batch are due by then.
 const NEXT_DAY: &str = "2026-01-16T12:30:00Z";
 const ROUNDS: [fn(&Api, usize); 8] = [
@@ -31,25 +37,20 @@ const ROUNDS: [fn(&Api, usize); 8] = [
     requests::provider_test,
     requests::inviter,
 ];
-const RESOURCE_PATHS: &str = "settings/providers/texts settings/alerts.to/ops settings/http/cors_origins \
-    settings/outbox/fallback workflows/invoice recipients/ida/runs recipients/zelda/runs inbox/yuri";
 
-struct Services {
+pub struct Services {
     broker: RedisServer,
     alert_provider: ApiStub,
 }
 
-/// Completes the configuration, and returns the services that it names.
 fn configure(installation: &mut Installation) -> Services {
     let broker = RedisServer::start_default();
     runs::configure_payments(installation, &broker);
     requests::configure_provider_test(installation);
-    installation.has_records_in_postgres = installation.store == Store::History;
     Services { broker, alert_provider: features::configure_alert_provider(installation) }
 }
 
-/// Fills an empty store, stops the server and returns the manifest, which holds the paths of the created resources.
-fn fill(installation: &mut Installation, broker: &RedisServer) -> Value {
+fn fill(installation: &mut Installation, services: &Services) -> Value {
     let api = installation.start(BEFORE_OUTAGE);
     api.sign_in(&json!({"name": "admin", "password": PASSWORD, "first": "by-key"}));
     requests::define_workflows(&api);
@@ -57,7 +58,7 @@ fn fill(installation: &mut Installation, broker: &RedisServer) -> Value {
         "batched trigger": runs::start_run_before_batch(&api),
         "missed message": features::schedule_missed_message(&api),
         "late broadcast": features::start_late_broadcast(&api),
-        "later trigger": runs::cancel_by_event(&api, broker),
+        "later trigger": runs::cancel_by_event(&api, &services.broker),
     });
     installation.stop();
 
@@ -74,53 +75,9 @@ fn fill(installation: &mut Installation, broker: &RedisServer) -> Value {
     manifest
 }
 
-fn read(api: &Api, manifest: &Value) -> Value {
-    let mut results: Value = RESOURCE_PATHS.split(' ').map(|path| (path, api.get(&format!("/v1/{path}")))).collect();
-    for (name, path) in manifest.as_object().unwrap() {
-        results[name] = api.get(expect_str(path));
-    }
-    results
-}
-
-pub fn record(release: &Fixture) {
-    let fixture = release.part(DIRECTORY);
-    copy_directory(&release.inputs(), &fixture.inputs());
-    for store in Store::ALL {
-        let mut installation = Installation::new(store, &fixture.inputs());
-        let services = configure(&mut installation);
-        let manifest = fill(&mut installation, &services.broker);
-        fixture.write_store(&installation);
-        fixture.write_json(store, "manifest", &manifest);
-        let [first, second] = REPLAY_TIMES.map(|time| {
-            let mut installation = fixture.open(store);
-            let _services = configure(&mut installation);
-            read(&installation.start(time), &manifest)
-        });
-        fixture.write_json(store, "read", &stable_part(&first, &second));
-    }
-}
-
-/// Checks the recorded format and Postgres schema, before a server can raise them.
-fn assert_has_format_0_5(installation: &Installation) {
-    let marker = Marker::Format5.name().as_bytes();
-    let stored = std::fs::read(installation.store_file()).unwrap();
-    assert!(stored.windows(marker.len()).any(|bytes| bytes == marker), "the store does not have format 0.5");
-    if let Some(postgres) = &installation.postgres {
-        assert!(!postgres.sql("SELECT 1 FROM belfry_migrations WHERE version = 8").is_empty());
-        assert!(!postgres.sql("SELECT 1 FROM belfry_records").is_empty());
-    }
-}
-
 pub fn replay(release: &Fixture, store: Store) {
-    let fixture = release.part(DIRECTORY);
-    let mut installation = fixture.open(store);
-    assert_has_format_0_5(&installation);
-    let services = configure(&mut installation);
-    let manifest = fixture.read_json(store, "manifest");
+    let OpenedStore { mut installation, services, api, manifest } = SCENARIO.open(release, store);
     let path = |name: &str| expect_str(&manifest[name]);
-
-    let api = installation.start(REPLAY_TIMES[0]);
-    assert_eq!(differences("", &fixture.read_json(store, "read"), &read(&api, &manifest)), [""; 0]);
     ROUNDS.iter().for_each(|assert_data_applies| assert_data_applies(&api, 1));
     features::assert_settings_apply(&api, &services.alert_provider);
     features::assert_collapse_version_is_per_workspace(&api);

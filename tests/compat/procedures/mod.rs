@@ -60,7 +60,7 @@ fn open_release(release: &Fixture, store: Store) -> Installation {
     installation
 }
 
-fn wait_for_history(installation: &Installation) {
+pub fn wait_for_history(installation: &Installation) {
     let Some(postgres) = &installation.postgres else { return };
     for query in ["SELECT to_regclass('belfry_records')", "SELECT 1 FROM belfry_records LIMIT 1"] {
         wait_for("records to move", || (!postgres.sql(query).is_empty()).then_some(()).ok_or_else(String::new));
