@@ -33,7 +33,7 @@ impl Fixture {
     }
 
     pub fn last_release() -> Self {
-        Self::for_version("0.6.0")
+        Self::for_version("0.7.0")
     }
 
     pub fn fixtures() -> Vec<Self> {

@@ -68,7 +68,6 @@ fn fill(installation: &mut Installation, _spare: &ApiStub) -> Value {
     manifest
 }
 
-#[expect(dead_code, reason = "no release has recorded this scenario yet")]
 pub fn replay(release: &Fixture, store: Store) {
     let OpenedStore { mut installation, services: spare, api, manifest } = SCENARIO.open(release, store);
     let path = |name: &str| expect_str(&manifest[name]);

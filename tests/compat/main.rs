@@ -46,9 +46,7 @@ fn the_scenario_emits_and_stores_the_released_names() {
     telemetry::wait_for_recorded_metrics(&api);
     installation.stop();
     fixture::assert_none_removed(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
-    // A new store has format 0.7, which the last release refuses.
-    let newer_paths = ["deliveries.body.profile_read_at"];
-    stored_names::assert_same_as_released(&[Fixture::last_release()], &installation.store_file(), &newer_paths);
+    stored_names::assert_same_as_released(&[Fixture::last_release()], &installation.store_file());
     newer_records::assert_render_inputs_drop_no_field(&installation.store_file());
     procedures::assert_rotation_misses_nothing(&installation);
 }
@@ -59,10 +57,6 @@ fn a_store_that_keeps_format_0_2_has_only_the_names_of_that_format() {
     installation.keep_rollback = true;
     scenario::run(&mut installation);
     installation.stop();
-    stored_names::assert_same_as_released(
-        &["0.1.0", "0.2.0"].map(Fixture::for_version),
-        &installation.store_file(),
-        &[],
-    );
+    stored_names::assert_same_as_released(&["0.1.0", "0.2.0"].map(Fixture::for_version), &installation.store_file());
     procedures::assert_rotation_misses_nothing(&installation);
 }

@@ -85,8 +85,7 @@ fn is_enum_variant(path: &str, text: &str) -> bool {
 }
 
 /// Fails if a name has gone, or if one is written that none of `releases` knows although the scenario uses nothing new.
-/// `newer_paths` are allowed, for a store whose format those releases refuse.
-pub fn assert_same_as_released(releases: &[Fixture], database: &Path, newer_paths: &[&str]) {
+pub fn assert_same_as_released(releases: &[Fixture], database: &Path) {
     let names = read_stored_names(database);
     let recorded = names_in(releases, SNAPSHOT);
     // If a run is slow enough for a worker to recheck a waiting delivery, its reason also appears in the timeline.
@@ -96,7 +95,6 @@ pub fn assert_same_as_released(releases: &[Fixture], database: &Path, newer_path
     assert!(removed_names.is_empty(), "entries of {SNAPSHOT} have disappeared: {removed_names:#?}");
     let mut added_names = &names - &recorded;
     added_names.retain(|name| !recorded.contains(&without_timeline(name)));
-    added_names.retain(|name| !newer_paths.iter().any(|path| name.starts_with(path)));
     // Every templated notification has this field, and releases before 0.3 ignore it.
     added_names.remove("inputs.body.source.template.rules");
     // Every release that has cells reads this list, although its own scenario left it empty.

@@ -99,6 +99,7 @@ releases! {
     v0_4_0: sqlite, redis, history, workspace, format_0_4;
     v0_5_0: sqlite, redis, history, workspace, format_0_4, format_0_5;
     v0_6_0: sqlite, redis, history, workspace, format_0_4, format_0_5;
+    v0_7_0: sqlite, redis, history, workspace, format_0_4, format_0_5, format_0_7;
 }
 
 #[test]

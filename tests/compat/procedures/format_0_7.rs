@@ -80,7 +80,7 @@ fn a_block_outlives_a_backup_that_lacks_it_and_never_expires() {
 
 #[test]
 fn while_a_rollback_is_possible_a_block_is_refused_and_no_origin_is_stored() {
-    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    let mut installation = open_release(&Fixture::for_version("0.6.0"), Store::Sqlite);
     installation.keep_rollback = true;
     let api = installation.start(TODAY);
     assert_eq!(block(&api)["status"], 409);

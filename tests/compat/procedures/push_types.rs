@@ -85,7 +85,7 @@ fn what_version_0_6_would_get_wrong_waits_for_format_0_7() {
         ("PUT /v1/workflows/a".into(), workflow(json!({"name": "wait", "delay": {"local_time": "0 9 L * *"}}))),
         ("PUT /v1/workflows/b".into(), workflow(json!({"name": "collect", "batch": {"window": "0 9 L * *"}}))),
     ];
-    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    let mut installation = open_release(&Fixture::for_version("0.6.0"), Store::Sqlite);
     for keep_rollback in [true, false] {
         installation.keep_rollback = keep_rollback;
         let api = installation.start(TODAY);
