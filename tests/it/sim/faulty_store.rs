@@ -166,7 +166,7 @@ impl DeliveryStore for FaultyStore {
             self.world.sim.spawn(WORLD, Box::pin(delayed_write));
             return Ok(results);
         }
-        let result = self.with_faults(self.inner.accept(batch)).await;
+        let result = self.with_faults(self.replicated(self.inner.accept(batch))).await;
         if result.is_ok() {
             let mut observed = self.world.observations();
             observed.phase = observed.phase.max(Some(Phase::Committed));
@@ -206,7 +206,7 @@ impl DeliveryStore for FaultyStore {
             if self.redis().is_some_and(|redis| redis.refuses_claims(self.node)) {
                 return Ok(offer.decline(self.inner.accept(batch).await?));
             }
-            let accepted = self.inner.accept_and_claim(batch, offer).await?;
+            let accepted = self.replicated(self.inner.accept_and_claim(batch, offer)).await?;
             self.record_reads(accepted.claims.iter().flatten().map(|claim| claim.delivery.id));
             let phase = if accepted.claims.iter().any(Option::is_some) { Phase::Claimed } else { Phase::Committed };
             let previous_phase = self.world.observations().phase;
@@ -238,7 +238,8 @@ impl DeliveryStore for FaultyStore {
                 let at_most_once = claim_batch.claims.iter().filter(|claim| claim.delivery.class == "marketing");
                 self.inner.mark_attempted(at_most_once.map(to_mark).collect()).await?;
             }
-            let needs_confirmation = !matches!(world.observations().failover, Failover::Never);
+            let has_failover = !matches!(world.observations().failover, Failover::Never);
+            let needs_confirmation = has_failover || self.waits_for_replica();
             claim_batch.claims.iter_mut().for_each(|claim| claim.awaits_durability = needs_confirmation);
             if !claim_batch.claims.is_empty() {
                 world.set_phase(Phase::Claimed);
@@ -274,7 +275,7 @@ impl DeliveryStore for FaultyStore {
         }
         let world = self.world.clone();
         self.with_faults(async {
-            let mut results = self.inner.mark_attempted(batch).await?;
+            let mut results = self.replicated(self.inner.mark_attempted(batch)).await?;
             if self.bug == Some(Bug::MarkWithoutFence) {
                 results
                     .iter_mut()
@@ -291,9 +292,10 @@ impl DeliveryStore for FaultyStore {
         let world = self.world.clone();
         self.write_deliveries(ended_ids(batch.iter().map(|request| &*request.next)), async {
             let results = match self.bug {
-                Some(Bug::NoFence) => self.settle_without_fence(batch).await?,
-                _ => self.inner.settle(batch).await?,
+                Some(Bug::NoFence) => self.settle_without_fence(batch.clone()).await?,
+                _ => self.inner.settle(batch.clone()).await?,
             };
+            self.remember_settles(batch, &results);
             world.set_phase(Phase::Settled);
             Ok(results)
         })
@@ -304,7 +306,7 @@ impl DeliveryStore for FaultyStore {
         if self.bug == Some(Bug::UnmarkedItems) && batch.iter().any(|delivery| delivery.merging_into().is_some()) {
             return Ok(vec![WriteResult::Done; batch.len()]);
         }
-        self.write_deliveries(ended_ids(&batch), self.inner.apply(batch)).await
+        self.write_deliveries(ended_ids(&batch), self.replicated(self.inner.apply(batch))).await
     }
 
     async fn list_active_claims(&self, limit: u32) -> Result<Vec<ActiveClaim>, StoreError> {
@@ -323,7 +325,7 @@ impl DeliveryStore for FaultyStore {
                 }
             }
         }
-        self.world.observations().ledger.possibly_sent.extend(batch.iter().map(|request| request.next.id));
+        self.world.observations().ledger.lapsed.extend(batch.iter().map(|request| request.next.id));
         self.write_deliveries(ended_ids(batch.iter().map(|request| &request.next)), self.inner.reclaim(batch)).await
     }
 
@@ -358,7 +360,7 @@ impl DeliveryStore for FaultyStore {
         {
             return Err(StoreError::Unavailable("the primary is unavailable".into()));
         }
-        self.with_faults(self.inner.wait_until_durable()).await
+        self.with_faults(self.replicated(self.inner.wait_until_durable())).await
     }
 
     async fn get_tombstone(&self, id: NotificationId) -> Result<Option<Tombstone>, StoreError> {

@@ -3,6 +3,7 @@
 //! `docs/outbox.md` defines the guarantees P1 to P5.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use belfry_domain::delivery::{ParkReason, State};
 use belfry_domain::{Delivery, DeliveryId, SendOrder};
@@ -10,6 +11,9 @@ use belfry_domain::{Delivery, DeliveryId, SendOrder};
 use super::accept_path::Intent;
 use super::scenario::{SimRun, classes};
 use super::world::ReceivedMessage;
+
+/// A node reads a waiting message again after a second, and may wait as long for the store's answer.
+const MAX_CALL_DELAY: Duration = Duration::from_secs(2);
 
 /// Returns a description of every violated guarantee.
 pub fn violations(run: &SimRun, intents: &[Intent], finished: bool) -> Vec<String> {
@@ -38,6 +42,7 @@ pub fn violations(run: &SimRun, intents: &[Intent], finished: bool) -> Vec<Strin
                 check_delivery(&delivery, received_copies, &mut violations);
             }
             checked_delivery_ids.push(delivery.id);
+            violations.extend(late_call(run, delivery.id, &intent.key));
         }
     }
     for message in &received_messages {
@@ -46,6 +51,14 @@ pub fn violations(run: &SimRun, intents: &[Intent], finished: bool) -> Vec<Strin
         }
     }
     violations
+}
+
+/// Describes a call that started long after its message was cancelled or its recipient was blocked.
+fn late_call(run: &SimRun, id: DeliveryId, recipient: &str) -> Option<String> {
+    let ledger = &run.world.observations().ledger;
+    let withdrawn_at = ledger.cancelled_at.get(&id).into_iter().chain(ledger.blocked_at.get(recipient)).min()?;
+    let delay = ledger.last_call_at.get(&id)?.saturating_sub(*withdrawn_at);
+    (delay > MAX_CALL_DELAY).then(|| format!("a call for {id} started {delay:?} after it was withdrawn"))
 }
 
 fn check_delivery(delivery: &Delivery, received_copies: &[&ReceivedMessage], violations: &mut Vec<String>) {

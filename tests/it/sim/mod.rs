@@ -31,6 +31,7 @@ mod render;
 mod scenario;
 mod schedules;
 mod scripted;
+mod split;
 mod timing_regressions;
 mod workflows;
 mod world;

@@ -1,5 +1,5 @@
 //! A backlog is claimed by the page, and something happens inside a page: a crash, the end of its lease, a cancellation or
-//! a block. None of them may do more harm than it would to a single claim.
+//! a block. None of them may do more harm than it would to a single claim, even if the provider stalls meanwhile.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,11 +15,11 @@ use super::executor::{SplitMix64, WORLD};
 use super::misses::obstacles::block;
 use super::scenario::{RunPlan, SimRun, owner};
 use super::workflows::cluster::expect_ready;
-use super::world::LEASE_DURATION;
+use super::world::{LEASE_DURATION, World};
 use super::{invariants, random_plan, seeds};
 
 /// Seeds at the default size: each event with each class, twice. They must find every injected bug.
-const DEFAULT_SEED_COUNT: u64 = 20;
+const DEFAULT_SEED_COUNT: u64 = 36;
 const BACKLOG_SIZE: u64 = 150;
 const BACKLOG_DUE_AFTER: Duration = Duration::from_secs(2);
 
@@ -28,12 +28,37 @@ const MAX_REQUEST_TIME: Duration = Duration::from_millis(20);
 const RESPONSE_TIME: Duration = Duration::from_millis(10);
 /// Low priority has two call slots. One claim at a time, a crash would hit these, as many marks and one result.
 const MAX_UNKNOWN_AFTER_CRASH: usize = 2 * (2 + 2 + 1);
-const MAX_PAGE_AGE: Duration = Duration::from_secs(1);
+/// How old the data may be on which a call starts.
+const MAX_DATA_AGE: Duration = Duration::from_secs(1);
+const STALL_TIME: Duration = Duration::from_secs(10);
 const EXTRA_RESPONSE_TIME: Duration = Duration::from_millis(400);
 
 /// A message that has its turn waits 2 ms for its group and then for at most two calls, before it makes its own.
 fn max_time_after_turn(response_time: Duration) -> Duration {
     Duration::from_millis(2) + (MAX_REQUEST_TIME + response_time) * 2 + MAX_REQUEST_TIME
+}
+
+/// What makes a page last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Trouble {
+    SlowResponses,
+    /// The calls in flight keep their slots for ten seconds.
+    StalledResponses,
+    /// Calls wait for ten seconds before they can send anything.
+    StalledConnections,
+}
+
+impl Trouble {
+    /// Starts the trouble, and returns at a random time within it.
+    async fn begin(self, world: &World) {
+        let stall_end = world.sim.now() + STALL_TIME;
+        match self {
+            Self::SlowResponses => return world.observations().extra_latency = EXTRA_RESPONSE_TIME,
+            Self::StalledResponses => world.observations().no_responses_until = stall_end,
+            Self::StalledConnections => world.observations().no_connections_until = stall_end,
+        }
+        world.sim.sleep(Duration::from_millis(world.sim.random_below(STALL_TIME.as_millis() as u64))).await;
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,31 +67,35 @@ enum Event {
     Suspension {
         stops_clock: bool,
     },
-    /// The provider becomes slow, so that the page lasts, and every message is cancelled.
-    Cancellation,
-    /// The provider becomes slow, and everyone is blocked.
-    Block,
+    /// Every message is cancelled.
+    Cancellation(Trouble),
+    /// Everyone is blocked.
+    Block(Trouble),
 }
 
 impl Event {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 9] = [
         Self::Crash,
         Self::Suspension { stops_clock: false },
         Self::Suspension { stops_clock: true },
-        Self::Cancellation,
-        Self::Block,
+        Self::Cancellation(Trouble::SlowResponses),
+        Self::Block(Trouble::SlowResponses),
+        Self::Cancellation(Trouble::StalledResponses),
+        Self::Block(Trouble::StalledResponses),
+        Self::Cancellation(Trouble::StalledConnections),
+        Self::Block(Trouble::StalledConnections),
     ];
 
     fn for_seed(seed: u64) -> Self {
         Self::ALL[usize::try_from(seed / 2).unwrap() % Self::ALL.len()]
     }
 
-    /// Returns how long after the event a message may still be received, if the event withdraws the messages.
+    /// Returns how long after the event a call may still start, if the event withdraws the messages.
     fn grace_period(self) -> Option<Duration> {
         match self {
             Self::Crash | Self::Suspension { .. } => None,
-            Self::Cancellation => Some(max_time_after_turn(RESPONSE_TIME + EXTRA_RESPONSE_TIME)),
-            Self::Block => Some(MAX_PAGE_AGE + max_time_after_turn(RESPONSE_TIME + EXTRA_RESPONSE_TIME)),
+            Self::Cancellation(Trouble::SlowResponses) => Some(max_time_after_turn(RESPONSE_TIME + EXTRA_RESPONSE_TIME)),
+            Self::Cancellation(_) | Self::Block(_) => Some(MAX_DATA_AGE),
         }
     }
 
@@ -77,14 +106,14 @@ impl Event {
         match self {
             Self::Crash => sim.schedule_crash(1, sim.poll_count(1) + 1 + sim.random_below(20)),
             Self::Suspension { stops_clock } => sim.suspend(1, LEASE_DURATION * 4, stops_clock),
-            Self::Cancellation => {
-                run.world.observations().extra_latency = EXTRA_RESPONSE_TIME;
+            Self::Cancellation(trouble) => {
+                trouble.begin(&run.world).await;
                 for id in acknowledged_ids.into_values() {
                     run.cancel(id).await;
                 }
             }
-            Self::Block => {
-                run.world.observations().extra_latency = EXTRA_RESPONSE_TIME;
+            Self::Block(trouble) => {
+                trouble.begin(&run.world).await;
                 for recipient in acknowledged_ids.into_keys() {
                     block(run.clone_handle(), RecipientRef { owner: owner(), recipient }, Duration::ZERO).await;
                 }
@@ -128,8 +157,8 @@ fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
     let run = SimRun::new(backlog_plan(seed, bug, node_count));
     expect_ready(StoreFormat::initialize(&*run.store));
     let delay = BACKLOG_DUE_AFTER + Duration::from_millis(40 + SplitMix64(seed).below(150));
-    let event_at = run.world.now().plus(delay);
     let sim = &run.world.sim;
+    let event_at = sim.now() + delay;
     sim.spawn(WORLD, Box::pin(event.happen(run.clone_handle(), delay)));
     // A suspended node acts on its page after the other has ended every delivery.
     let not_before = sim.now() + delay + LEASE_DURATION * 5;
@@ -140,14 +169,20 @@ fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
     if unknown_count > MAX_UNKNOWN_AFTER_CRASH {
         violations.push(format!("{event:?} left {unknown_count} deliveries unknown"));
     }
-    let received = run.world.observations().received_messages.clone();
-    let last_delay = received.last().unwrap().at.since(event_at);
-    assert!(!last_delay.is_zero() || event == Event::Cancellation, "seed {seed}: the backlog ended before {event:?}");
+    let observed = run.world.observations();
+    let ledger = &observed.ledger;
+    let last_call_at = *ledger.last_call_at.values().max().unwrap();
+    let called_count = ledger.last_call_at.values().filter(|at| **at <= event_at).count();
+    assert!(called_count < run.plan.intents.len(), "seed {seed}: the backlog ended before {event:?}");
+    let withdrawn_at = ledger.cancelled_at.values().chain(ledger.blocked_at.values()).max();
+    let last_delay = last_call_at.saturating_sub(*withdrawn_at.unwrap_or(&event_at));
     match event.grace_period() {
         Some(grace_period) if last_delay > grace_period => {
-            violations.push(format!("a message was received {last_delay:?} after {event:?}"));
+            violations.push(format!("a call started {last_delay:?} after {event:?}"));
         }
-        None if received.len() + unknown_count < run.plan.intents.len() => violations.push("a message is lost".into()),
+        None if observed.received_messages.len() + unknown_count < run.plan.intents.len() => {
+            violations.push("a message is lost".into());
+        }
         _ => {}
     }
     violations
@@ -155,9 +190,11 @@ fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
 
 #[test]
 fn random_events_inside_a_page_violate_no_guarantee() {
+    let mut failures = Vec::new();
     for seed in seeds(sized(DEFAULT_SEED_COUNT, 300)) {
-        assert_eq!(run_seed(seed, None), Vec::<String>::new(), "replay with BELFRY_SIM_SEED={seed}");
+        failures.extend(run_seed(seed, None).pop().map(|violation| format!("seed {seed}: {violation}")));
     }
+    assert!(failures.is_empty(), "replay with BELFRY_SIM_SEED: {failures:#?}");
 }
 
 #[test]
@@ -176,8 +213,8 @@ fn every_injected_bug_is_found() {
     for (bug, event) in [
         (Bug::PageMarkedAtClaim, Event::Crash),
         (Bug::MarkWithoutFence, Event::Suspension { stops_clock: true }),
-        (Bug::CancellationUnseenInPage, Event::Cancellation),
-        (Bug::PageNeverReleased, Event::Block),
+        (Bug::CancellationUnseenInPage, Event::Cancellation(Trouble::SlowResponses)),
+        (Bug::PageNeverReleased, Event::Block(Trouble::SlowResponses)),
     ] {
         let is_found = |seed| Event::for_seed(seed) == event && !run_seed(seed, Some(bug)).is_empty();
         bug.find_seed(DEFAULT_SEED_COUNT, is_found);

@@ -183,10 +183,14 @@ impl Provider for ScriptedProvider {
             self.world.set_phase(Phase::ResponseReceived);
             return outcome;
         }
+        let no_connections_until = self.world.observations().no_connections_until;
+        if sim.now() < no_connections_until {
+            sim.sleep_until(no_connections_until).await;
+        }
         if call.commit().is_err() {
             return Outcome::NotAccepted { retry_after: None, reason: Reason::new(ReasonCode::LeaseLost) };
         }
-        self.world.observations().ledger.possibly_sent.insert(outgoing.delivery);
+        self.world.observations().ledger.last_call_at.insert(outgoing.delivery, sim.now());
         sim.yield_times(sim.random_below(2)).await;
         if self.world.faults_enabled() && sim.chance(2) {
             // Stall between the lease check and the last byte of the request.
@@ -198,7 +202,8 @@ impl Provider for ScriptedProvider {
             self.send_receipts(outgoing).await;
         }
         let extra_latency = self.world.observations().extra_latency;
-        sim.sleep(self.latency + extra_latency).await;
+        let stall = self.world.observations().no_responses_until.saturating_sub(sim.now());
+        sim.sleep(self.latency + extra_latency + stall).await;
         let outcome = self.respond(was_delivered).await;
         self.world.set_phase(Phase::ResponseReceived);
         outcome

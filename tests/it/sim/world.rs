@@ -18,6 +18,7 @@ use super::executor::{NodeId, Sim};
 use super::history::{OutageKind, SimRedis};
 use super::misses::faulty_reports;
 use super::misses::ledger::Ledger;
+use super::split::OldPrimary;
 
 /// A message that reached a recipient.
 #[derive(Clone, Debug)]
@@ -109,10 +110,16 @@ pub struct Observations {
     pub history_outage: Option<OutageKind>,
     /// Set if the live store behaves as a Redis that can go back.
     pub redis: Weak<SimRedis>,
+    /// Set if the live store is about to be replaced by its replica, or has been cut off from it.
+    pub old_primary: Option<OldPrimary>,
     /// The deliveries that a provider has refused because their text contains `REFUSED_ONCE_MARKER`.
     pub refused_deliveries: BTreeSet<DeliveryId>,
     /// Added to the time that providers take to respond.
     pub extra_latency: Duration,
+    /// Until this time, providers open no connection, so calls wait before they commit.
+    pub no_connections_until: MonotonicTime,
+    /// Until this time, providers do not respond to the messages that they have received.
+    pub no_responses_until: MonotonicTime,
     pub ledger: Ledger,
     /// The injected bug, for those that change telemetry or timers.
     pub bug: Option<Bug>,

@@ -68,8 +68,10 @@ pub struct Ledger {
     pub cancelled_at: BTreeMap<DeliveryId, MonotonicTime>,
     /// By recipient id.
     pub blocked_at: BTreeMap<String, MonotonicTime>,
-    /// Deliveries for which a request left for the provider, or whose worker lost its claim.
-    pub possibly_sent: BTreeSet<DeliveryId>,
+    /// When a request last left for the provider.
+    pub last_call_at: BTreeMap<DeliveryId, MonotonicTime>,
+    /// Deliveries whose worker lost its claim.
+    pub lapsed: BTreeSet<DeliveryId>,
     pub last_read_at: BTreeMap<(NodeId, DeliveryId), MonotonicTime>,
     pub final_writes: BTreeMap<DeliveryId, FinalWrite>,
     pub record_writes: BTreeMap<RecordVersion, Write>,

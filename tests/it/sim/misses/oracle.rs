@@ -70,7 +70,7 @@ pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
         }
     }
     let is_recorded_as_unknown = delivery.has_ended() && (delivery.maybe_sent || delivery.state == State::Unknown);
-    if is_recorded_as_unknown && ledger.possibly_sent.contains(&delivery.id) {
+    if is_recorded_as_unknown && (ledger.last_call_at.contains_key(&delivery.id) || ledger.lapsed.contains(&delivery.id)) {
         Fate::Unknown
     } else if final_write.is_some_and(|last| last.write.was_interrupted(&world.sim)) {
         Fate::MissedDuringCrash

@@ -114,7 +114,7 @@ pub fn profile(person: &str) -> Profile {
     }
 }
 
-fn new_service<S>(
+pub fn new_service<S>(
     accept_path: AcceptPath,
     store: Arc<S>,
     records: Arc<dyn RecordStore>,
