@@ -30,6 +30,7 @@ mod network;
 mod nodes;
 mod operating;
 mod otp;
+mod partitions;
 mod people;
 mod push;
 mod receipts;

@@ -59,7 +59,7 @@ pub(crate) fn wait_until_terminal_or_missing(client: &mut Client, sink: &SmtpSin
 
 /// Counts the timeline entries that can explain a duplicate: calls that may have taken effect without a confirmed
 /// result.
-fn count_uncertain_attempts(delivery: &Value) -> usize {
+pub fn count_uncertain_attempts(delivery: &Value) -> usize {
     let timeline = delivery["timeline"].as_array().expect("a timeline");
     timeline
         .iter()

@@ -67,7 +67,7 @@ struct ChaosRun {
 }
 
 /// Returns `BELFRY_STORM_SEED` if set (a failed run prints its value), or else the default.
-fn effective_seed(default: u64) -> u64 {
+pub fn effective_seed(default: u64) -> u64 {
     std::env::var("BELFRY_STORM_SEED").ok().map_or(default, |text| text.parse().expect("a number"))
 }
 

@@ -3,7 +3,7 @@
 
 mod audit;
 mod backend;
-mod chaos;
+pub(crate) mod chaos;
 mod claim_contention;
 mod clocks;
 mod failover;

@@ -1,0 +1,157 @@
+//! Two nodes, Redis and Postgres on a private network. Callers and the mail server can always reach both nodes.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use belfry_test_support::postgres::PostgresServer;
+use belfry_test_support::wait::wait_until;
+use serde_json::Value;
+
+use super::network::{Host, Network};
+use super::redis::{Redis, Topology};
+use crate::kill::http::{Client, RawResponse};
+use crate::kill::server::{Server, ServerDir};
+use crate::kill::sink::SmtpSink;
+
+pub const NODE_COUNT: usize = 2;
+/// How long any request may be repeated, and how long the nodes may make no progress.
+pub const TIMEOUT: Duration = Duration::from_secs(120);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Makes a primary without a replica refuse writes, as `docs/redis.md` recommends.
+const MIN_REPLICAS_SETTINGS: &str = "min-replicas-to-write 1\nmin-replicas-max-lag 2";
+
+const WORKFLOW: &str = r#"
+class = "marketing"
+steps = [{ name = "wait", delay = "2s" }, { name = "offer", send = { channels = ["email"], template = "offer" } }]
+"#;
+const TEMPLATE_META: &str = "description = \"An offer.\"\nchannels = [\"email\"]\nlocale = \"en\"\n";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Durability {
+    OneReplica,
+    Ack,
+    /// `ack`, with [`MIN_REPLICAS_SETTINGS`].
+    BoundedAck,
+}
+
+fn program() -> PathBuf {
+    std::env::var_os("BELFRY_TEST_PROGRAM").map_or_else(|| env!("CARGO_BIN_EXE_belfry").into(), PathBuf::from)
+}
+
+pub struct Node {
+    server: Server,
+    pub host: Host,
+    directory: ServerDir,
+}
+
+impl Node {
+    fn start(host: Host, store_config: &str, sink: &SmtpSink) -> Self {
+        let relay = host.run(|| sink.add_listener().address);
+        let directory = ServerDir::with_store(store_config, relay, "[log]\nformat = \"json\"\n");
+        let write = |path: &str, text: &str| {
+            let path = directory.folder().join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        };
+        // With few connections, claims wait for each other.
+        let config = fs::read_to_string(directory.folder().join("belfry.toml")).unwrap();
+        write("belfry.toml", &config.replace("kind = \"smtp\"\n", "kind = \"smtp\"\nconnections = 2\n"));
+        write("workflows/offer.toml", WORKFLOW);
+        write("templates/offer/meta.toml", TEMPLATE_META);
+        write("templates/offer/subject.txt", "{{ name }}");
+        write("templates/offer/text.txt", "Everything must go.");
+        Self { server: host.run(|| directory.start_program(&program(), &[])), host, directory }
+    }
+
+    pub fn restart(self) -> Self {
+        let Self { server, host, directory } = self;
+        server.kill();
+        Self { server: host.run(|| directory.start_program(&program(), &[])), host, directory }
+    }
+
+    pub fn request(&self, send: impl FnOnce(&mut Client) -> io::Result<RawResponse> + Send) -> Option<RawResponse> {
+        self.host.run(|| send(&mut Client::with_timeout(self.server.address, REQUEST_TIMEOUT)).ok())
+    }
+
+    pub fn is_ready(&self) -> bool {
+        self.request(|client| client.get("/readyz")).is_some_and(|response| response.status == 200)
+    }
+
+    pub fn doctor(&self) -> String {
+        let mut command = Command::new(program());
+        command.args(["doctor", "--config", "belfry.toml"]).current_dir(self.directory.folder());
+        String::from_utf8(self.host.run(|| command.output().unwrap()).stdout).unwrap()
+    }
+}
+
+/// The fields are dropped in this order, so that the nodes stop first.
+pub struct Site {
+    pub nodes: Vec<Node>,
+    pub redis: Redis,
+    pub durability: Durability,
+    pub sink: SmtpSink,
+    _postgres: PostgresServer,
+    _network: Network,
+}
+
+impl Site {
+    pub fn start(topology: Topology, durability: Durability) -> Self {
+        let mut network = Network::new();
+        let settings = if durability == Durability::BoundedAck { MIN_REPLICAS_SETTINGS } else { "" };
+        let redis = Redis::start(&mut network, topology, settings);
+        let database_host = network.add_host();
+        let access = [("pg_hba.conf", "host all postgres all trust\n")];
+        let postgres = database_host.run(|| PostgresServer::start_with("listen_addresses = '*'", &access));
+        let store_config = format!(
+            "[store]\nkind = 'redis'\n[store.redis]\nurl = '{}'\ndurability = '{}'\n\
+             [history]\nurl = '{}'\nrecords = true\n",
+            redis.url(),
+            if durability == Durability::OneReplica { "replicas:1" } else { "ack" },
+            postgres.url().replace("127.0.0.1", &database_host.address.to_string()),
+        );
+        let sink = database_host.run(SmtpSink::start);
+        let nodes = Vec::from_iter((0..NODE_COUNT).map(|_| Node::start(network.add_host(), &store_config, &sink)));
+        let site = Self { nodes, redis, durability, sink, _postgres: postgres, _network: network };
+        site.wait_until_ready();
+        site
+    }
+
+    pub fn wait_until_ready(&self) {
+        wait_until("both nodes are ready", TIMEOUT, || self.nodes.iter().all(Node::is_ready).then_some(()));
+    }
+
+    /// Sends a request to each node in turn, beginning with `first_node`, until one gives a final answer.
+    pub fn request(
+        &self,
+        first_node: usize,
+        send: impl Fn(&mut Client) -> io::Result<RawResponse> + Sync,
+    ) -> RawResponse {
+        let mut nodes = self.nodes.iter().cycle().skip(first_node);
+        wait_until("a node answers the request", TIMEOUT, || {
+            nodes.next()?.request(&send).filter(|response| response.status != 503)
+        })
+    }
+
+    /// Returns `None` if the resource does not exist.
+    pub fn get(&self, path: &str) -> Option<Value> {
+        let response = self.request(0, |client| client.get(path));
+        assert!(matches!(response.status, 200 | 404), "{path}: {response:?}");
+        (response.status == 200).then(|| response.json())
+    }
+
+    pub fn post(&self, first_node: usize, path: &str, key: &str, body: &Value) -> Value {
+        let response = self.request(first_node, |client| client.post(path, key, body));
+        assert!(response.status < 300, "{path}: {response:?}");
+        response.json()
+    }
+
+    /// Returns both nodes' log lines with this event name.
+    pub fn log_events(&self, fact: &str) -> Vec<Value> {
+        let log: String = self.nodes.iter().map(|node| node.directory.log()).collect();
+        let lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        lines.filter(|line| line["fact"] == fact).collect()
+    }
+}
