@@ -45,6 +45,7 @@ pub mod quiet_hours;
 pub mod redrive;
 pub mod refusals;
 pub mod rejection_spike;
+pub mod replay;
 pub mod report;
 pub mod retry;
 pub mod schedule;

@@ -206,9 +206,19 @@ const fn is_default_deferral_count(count: &u32) -> bool {
 }
 
 impl TimelineEvent {
+    /// Returns the claim whose end the event records.
+    pub(crate) const fn claim(&self) -> Option<&ClaimRef> {
+        match self {
+            Self::Attempt { claim, .. } | Self::LeaseExpired { claim, .. } | Self::StaleReport { claim, .. } => {
+                Some(claim)
+            }
+            _ => None,
+        }
+    }
+
     /// Whether the event shows that a message may have arrived, or records what an operator or the provider said about
     /// it.
-    const fn is_evidence(&self) -> bool {
+    pub(crate) const fn is_evidence(&self) -> bool {
         match self {
             Self::Attempt { outcome, .. } | Self::StaleReport { outcome, .. } => {
                 matches!(outcome, OutcomeKind::Accepted | OutcomeKind::Unknown)
@@ -251,6 +261,14 @@ impl Timeline {
             self.dropped_count += 1;
         }
         self.entries.push(TimelineEntry { at, event });
+    }
+
+    /// Like [`Self::push`], for an entry that may be older than the last ones.
+    pub(crate) fn insert(&mut self, TimelineEntry { at, event }: TimelineEntry) {
+        self.push(at, event);
+        let last_index = self.entries.len() - 1;
+        let later_count = self.entries[..last_index].iter().skip(1).rev().take_while(|entry| entry.at > at).count();
+        self.entries[last_index - later_count..].rotate_right(1);
     }
 
     /// Records a deferral. Consecutive deferrals for the same reason share one entry, because a long wait is rechecked

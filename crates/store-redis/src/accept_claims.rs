@@ -11,6 +11,7 @@ use belfry_domain::{DeliveryId, Lane, UnixMs};
 
 use crate::arg_list::ArgList;
 use crate::codec::{self, Result};
+use crate::recent_writes::TrackedClaim;
 use crate::store::RedisStore;
 
 /// How long a delivery may be overdue in one shard before new deliveries in other shards must queue too. Shards are
@@ -124,6 +125,6 @@ impl RedisStore {
         delivery.fence = Some(fence);
         let token = ClaimToken { fence, nonce: claimant.nonce };
         let recent_writes = &self.shards[usize::from(shard)].recent_writes;
-        recent_writes.record_claim(now, delivery.id, token, &claimant.worker, delivery.rev + 1);
+        recent_writes.record_claim(delivery.id, TrackedClaim::new(now, token, &claimant.worker, 1, delivery.rev + 1));
     }
 }

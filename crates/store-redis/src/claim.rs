@@ -11,6 +11,7 @@ use belfry_domain::{DeliveryId, Lane, Priority, State, UnixMs};
 
 use crate::client::WaitFor;
 use crate::codec::{self, Result, corrupt};
+use crate::recent_writes::TrackedClaim;
 use crate::replies;
 use crate::shard::{LaneDueState, UnconfirmedClaim};
 use crate::shard_batches::ShardBatch;
@@ -376,7 +377,8 @@ impl RedisStore {
         let now = self.clock.now();
         let worker = request.worker.as_str().into();
         for (claim, _) in &claims {
-            shard_state.recent_writes.record_claim(now, claim.delivery.id, claim.token, &worker, claim.delivery.rev);
+            let tracked_claim = TrackedClaim::new(now, claim.token, &worker, claim.delivery.send, claim.delivery.rev);
+            shard_state.recent_writes.record_claim(claim.delivery.id, tracked_claim);
         }
         Ok(ShardClaims { claims, has_postponed_newer })
     }

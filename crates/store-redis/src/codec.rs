@@ -426,6 +426,25 @@ pub fn read_delivery(value: &[u8]) -> Result<DecodedDelivery> {
     })
 }
 
+/// Decodes the delivery that a settle wrote. `stored` supplies the fields that never change.
+pub(crate) fn read_settle(settle: &crate::recent_writes::EncodedSettle, stored: &Delivery) -> Result<Delivery> {
+    use layout::update as field;
+    let header = HeaderReader(&settle.header);
+    let header_fields = DeliveryHeader {
+        notification: stored.notification,
+        tenant: stored.tenant.clone(),
+        lane: delivery_body::parse_name(std::str::from_utf8(&settle.lane).map_err(|_| corrupt("a lane"))?)?,
+        state: state_from_code(header.read_u8(field::STATE)?)?,
+        fence: settle.token.fence,
+        rev: settle.rev,
+        attempted: header.read_u8(field::FLAGS)? & FLAG_ATTEMPTED != 0,
+        due_at: header.read_time(field::DUE_AT)?,
+        lease: Duration::from_millis(header.read_u64(field::LEASE_MS)?),
+        ended_at: Some(header.read_time(field::ENDED_AT)?).filter(|ended_at| ended_at.0 != 0),
+    };
+    delivery_body::decode_delivery_body(&settle.body, header_fields)
+}
+
 fn read_collapse(bytes: &[u8]) -> Result<Option<CollapseGroup>> {
     let Some((version, group)) = bytes.split_first_chunk::<16>() else { return Ok(None) };
     let group = String::from_utf8(group.to_vec()).map_err(|_| corrupt("a collapse group"))?;

@@ -46,6 +46,7 @@ mod recent_writes;
 mod recipients;
 mod records;
 mod recovery;
+mod replay;
 mod replies;
 mod schedules;
 pub mod script;

@@ -23,9 +23,16 @@ const CLAIM_PRUNE_THRESHOLD: usize = 4_096;
 pub struct TrackedClaim {
     pub token: ClaimToken,
     pub worker: Arc<str>,
+    pub send: u32,
     pub rev: u64,
     pub attempted: bool,
     renewed_at: UnixMs,
+}
+
+impl TrackedClaim {
+    pub fn new(now: UnixMs, token: ClaimToken, worker: &Arc<str>, send: u32, rev: u64) -> Self {
+        Self { token, worker: worker.clone(), send, rev, attempted: false, renewed_at: now }
+    }
 }
 
 /// A settle, encoded as it was passed to the settle script.
@@ -83,13 +90,12 @@ impl RecentWrites {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn record_claim(&self, now: UnixMs, id: DeliveryId, token: ClaimToken, worker: &Arc<str>, rev: u64) {
+    pub fn record_claim(&self, id: DeliveryId, claim: TrackedClaim) {
         let mut state = self.lock_state();
-        state.highest_fence = state.highest_fence.max(token.fence);
+        state.highest_fence = state.highest_fence.max(claim.token.fence);
         if state.claims.len() >= CLAIM_PRUNE_THRESHOLD {
-            state.claims.retain(|_, claim| now.0 - claim.renewed_at.0 < ABANDONED_CLAIM_AGE_MS);
+            state.claims.retain(|_, other| claim.renewed_at.0 - other.renewed_at.0 < ABANDONED_CLAIM_AGE_MS);
         }
-        let claim = TrackedClaim { token, worker: worker.clone(), rev, attempted: false, renewed_at: now };
         state.claims.insert(id, claim);
     }
 
@@ -172,9 +178,12 @@ impl RecentWrites {
         !self.lock_state().claims.is_empty()
     }
 
+    /// Leaves out the unmarked claims that are no longer renewed, because no worker would settle them.
     #[must_use]
-    pub fn snapshot(&self) -> RecentWritesSnapshot {
+    pub fn snapshot(&self, now: UnixMs) -> RecentWritesSnapshot {
         let state = self.lock_state();
+        let claims =
+            state.claims.iter().filter(|(_, claim)| claim.attempted || now.0 - claim.renewed_at.0 <= RETENTION_MS);
         let mut bytes = state.settle_bytes.iter().copied();
         let to_settle =
             |Timestamped { value: BufferedSettle { id, token, rev, part_lengths: lengths }, .. }: &Timestamped<
@@ -184,7 +193,7 @@ impl RecentWrites {
                 EncodedSettle { id: *id, token: *token, rev: *rev, header, lane, body }
             };
         RecentWritesSnapshot {
-            claims: state.claims.iter().map(|(id, claim)| (*id, claim.clone())).collect(),
+            claims: claims.map(|(id, claim)| (*id, claim.clone())).collect(),
             settles: state.settles.iter().map(to_settle).collect(),
             accepts: state.accepts.iter().map(|accept| (accept.at, accept.value)).collect(),
             highest_fence: state.highest_fence,
@@ -219,7 +228,7 @@ mod tests {
             assert!(settle.body.iter().all(|byte| *byte == marker));
             (marker, settle.body.len())
         };
-        writes.snapshot().settles.into_iter().map(describe).collect()
+        writes.snapshot(UnixMs(0)).settles.into_iter().map(describe).collect()
     }
 
     #[test]

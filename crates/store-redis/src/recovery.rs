@@ -8,13 +8,12 @@ use std::time::Duration;
 
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_domain::{NotificationId, UnixMs};
+use belfry_domain::UnixMs;
 use redis::Value;
 
 use crate::client::{RedisErrorKind, ScriptCall, WaitFor};
-use crate::codec::{self, Result, corrupt, reply};
-use crate::recent_writes::{EncodedSettle, RETENTION_MS, RecentWritesSnapshot};
+use crate::codec::{self, Result, corrupt};
+use crate::recent_writes::RETENTION_MS;
 use crate::replies;
 use crate::shard::UNVERIFIED_ERA_SUFFIX;
 use crate::store::{RedisStore, ShardWatermark, decimal_arg};
@@ -43,12 +42,6 @@ impl ShardInspection {
     fn has_server_changed(&self) -> bool {
         !self.previous_run_id.is_empty() && self.previous_run_id != self.run_id
     }
-}
-
-/// The key and script arguments of one write to replay or verify.
-struct ReplayItem {
-    key: Vec<u8>,
-    args: [Vec<u8>; 6],
 }
 
 /// Whether a call was rejected because the server has rolled back.
@@ -114,8 +107,11 @@ impl RedisStore {
             return Ok(());
         }
         let now = self.clock.now();
-        let snapshot = shard_state.recent_writes.snapshot();
-        let (lost_ids, newest_surviving_at) = self.replay_recent_writes(shard, &snapshot).await?;
+        let snapshot = shard_state.recent_writes.snapshot(now);
+        let accepts = snapshot.accepts.clone();
+        let lost_accepts = self.replay_recent_writes(shard, snapshot).await?;
+        let newest_surviving_at = accepts.iter().rfind(|accept| !lost_accepts.contains(accept)).map(|(at, _)| *at);
+        let lost_ids = Vec::from_iter(lost_accepts.iter().map(|(_, id)| *id));
         shard_state.recent_writes.forget_accepts(&lost_ids);
         // A copy starts a new era to make a node that it could not see read the markers.
         if self.markers_at_join.get().is_some() {
@@ -258,79 +254,8 @@ impl RedisStore {
         })
     }
 
-    /// Replays settles and claims in their original order. Returns the accepted notifications that are missing, and the
-    /// accept time of the newest one that survived.
-    async fn replay_recent_writes(
-        &self,
-        shard: u16,
-        snapshot: &RecentWritesSnapshot,
-    ) -> Result<(Vec<NotificationId>, Option<UnixMs>)> {
-        let settles = snapshot.settles.iter().map(|settle| self.settle_replay_item(settle));
-        let claims = snapshot.claims.iter().map(|(id, claim)| {
-            let worker = codec::encode_worker_name(&claim.worker)?.to_vec();
-            let attempted_flag = decimal_arg(u64::from(claim.attempted));
-            let token = claim.token;
-            Ok(ReplayItem {
-                key: self.key_names.delivery(*id),
-                args: [
-                    b"c".to_vec(),
-                    codec::encode_claim_token(token).to_vec(),
-                    codec::encode_u48(claim.rev).to_vec(),
-                    worker,
-                    attempted_flag,
-                    Vec::new(),
-                ],
-            })
-        });
-        let items = settles.map(Ok).chain(claims).collect::<Result<Vec<_>>>()?;
-        self.replay_items(shard, snapshot.highest_fence, items).await?;
-        let accepts = snapshot.accepts.iter().map(|(_, id)| ReplayItem {
-            key: self.key_names.notification(*id),
-            args: [b"e".to_vec(), Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new()],
-        });
-        let statuses = self.replay_items(shard, snapshot.highest_fence, accepts.collect()).await?;
-        let (lost_accepts, surviving_accepts): (Vec<_>, Vec<_>) =
-            snapshot.accepts.iter().zip(statuses).partition(|(_, status)| *status == reply::NOT_FOUND);
-        let newest_surviving_at = surviving_accepts.into_iter().map(|((at, _), _)| *at).max();
-        Ok((lost_accepts.into_iter().map(|((_, id), _)| *id).collect(), newest_surviving_at))
-    }
-
-    fn settle_replay_item(&self, settle: &EncodedSettle) -> ReplayItem {
-        ReplayItem {
-            key: self.key_names.delivery(settle.id),
-            args: [
-                b"s".to_vec(),
-                codec::encode_claim_token(settle.token).to_vec(),
-                codec::encode_u48(settle.rev).to_vec(),
-                settle.header.clone(),
-                settle.lane.clone(),
-                settle.body.clone(),
-            ],
-        }
-    }
-
-    async fn replay_items(&self, shard: u16, highest_fence: u64, items: Vec<ReplayItem>) -> Result<Vec<i64>> {
-        let mut statuses = Vec::with_capacity(items.len());
-        let mut items = items.into_iter().peekable();
-        let mut is_first_batch = true;
-        // Run at least once: fences must be raised even if there is nothing to replay.
-        while std::mem::take(&mut is_first_batch) || items.peek().is_some() {
-            let (mut keys, mut args) = (Vec::new(), vec![decimal_arg(highest_fence)]);
-            for item in items.by_ref().take(MAX_BATCH_ITEMS) {
-                keys.push(item.key);
-                args.extend(item.args);
-            }
-            let reply = self.run_recovery_script(shard, &self.scripts.replay, keys, args).await?;
-            let [_, replies] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
-            for reply in replies::into_list(replies)? {
-                statuses.push(replies::parse_i64(&reply)?);
-            }
-        }
-        Ok(statuses)
-    }
-
     /// Runs a recovery script, bypassing the rollback check that would reject it.
-    async fn run_recovery_script(
+    pub(super) async fn run_recovery_script(
         &self,
         shard: u16,
         script: &crate::script::Script,

@@ -15,6 +15,8 @@ pub struct ClaimHeader {
     pub lease_ms: u64,
     /// Whether the delivery was claimed in a batch of its own.
     pub alone: bool,
+    /// The claim that made the last settle.
+    pub settled_token: ClaimToken,
 }
 
 /// # Errors
@@ -28,6 +30,10 @@ pub fn read_claim(value: &[u8]) -> Result<ClaimHeader> {
         lease_until: header.read_time(delivery::LEASE_UNTIL)?,
         lease_ms: header.read_u64(delivery::LEASE_MS)?,
         alone: header.read_u8(delivery::FLAGS)? & FLAG_HELD_ALONE != 0,
+        settled_token: ClaimToken {
+            fence: header.read_u64(delivery::SETTLED_FENCE)?,
+            nonce: header.read_u64(delivery::SETTLED_NONCE)?,
+        },
     })
 }
 
