@@ -1,7 +1,7 @@
 //! Admission checks, run at accept and again before every provider call on the data read after the claim.
 //!
-//! The order is fixed, so the reported reason is the same whenever several apply: expiry, cancellation, a newer
-//! version, a block, suppression, preferences, pauses, quiet hours; then the provider's rate limit; then caps. Cap
+//! The order is fixed, so the reported reason is the same whenever several apply: cancellation, a newer version,
+//! a block, suppression, preferences, expiry, pauses, quiet hours; then the provider's rate limit; then caps. Cap
 //! reservations are the last step before the call (for at-most-once classes, before the delivery is marked attempted).
 
 use std::time::Duration;
@@ -197,12 +197,10 @@ pub fn check_admission(
     context: &AdmissionContext,
     now: UnixMs,
 ) -> AdmissionVerdict {
-    match check_expiry_and_stop_requests(delivery, own_version, newest_version, now) {
-        AdmissionVerdict::Call => {}
-        verdict => return verdict,
-    }
-    if let Some(reason) = context.block_reason(now) {
-        return AdmissionVerdict::Suppress(reason);
+    match (check_expiry_and_stop_requests(delivery, own_version, newest_version, now), context.block_reason(now)) {
+        (AdmissionVerdict::Call | AdmissionVerdict::Expire, Some(reason)) => return AdmissionVerdict::Suppress(reason),
+        (AdmissionVerdict::Call, None) => {}
+        (verdict, _) => return verdict,
     }
     context.check_pauses_and_quiet_hours(delivery, now).unwrap_or(AdmissionVerdict::Call)
 }

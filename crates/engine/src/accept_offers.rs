@@ -20,7 +20,6 @@ use tokio::sync::Notify;
 use crate::health::CallAllowance;
 use crate::leases::LeaseGuard;
 use crate::permits::ClaimPermit;
-use crate::rate_limiter::RatePermit;
 use crate::settle::SharedState;
 use crate::{EngineState, attempt, consent};
 
@@ -37,9 +36,6 @@ pub(super) struct AcceptOffers {
 /// Capacity reserved for one offered delivery. Released on drop.
 struct Reservation {
     delivery: DeliveryId,
-    /// Declared before `permit` so that it is dropped first: dropping `permit` wakes the claimer, which must then see
-    /// the released rate limit capacity.
-    rate_permit: Option<RatePermit>,
     permit: ClaimPermit,
 }
 
@@ -47,7 +43,7 @@ struct Reservation {
 struct GrantedClaim {
     claim: Box<Claim>,
     lease_guard: LeaseGuard,
-    reservation: Reservation,
+    permit: ClaimPermit,
 }
 
 impl AcceptOffers {
@@ -104,10 +100,10 @@ impl EngineState {
             for (delivery_index, delivery) in new_notification.deliveries.iter().enumerate() {
                 if new_notification.may_claim_at_accept(delivery, wall_now)
                     && !is_paused(&policy, pauses.rules(), delivery, &new_notification.notification, wall_now)
-                    && let Some((rate_permit, permit)) = self.reserve_capacity(&policy, &delivery.lane, now)
+                    && let Some(permit) = self.reserve_capacity(&policy, &delivery.lane, now)
                 {
                     deliveries.push((notification_index, delivery_index));
-                    reservations.push(Reservation { delivery: delivery.id, rate_permit, permit });
+                    reservations.push(Reservation { delivery: delivery.id, permit });
                 }
             }
         }
@@ -119,12 +115,7 @@ impl EngineState {
         Some((ClaimOffer { worker: worker.clone(), nonce, deliveries }, reservations))
     }
 
-    fn reserve_capacity(
-        &self,
-        policy: &Policy,
-        lane: &Lane,
-        now: MonotonicTime,
-    ) -> Option<(Option<RatePermit>, ClaimPermit)> {
+    fn reserve_capacity(&self, policy: &Policy, lane: &Lane, now: MonotonicTime) -> Option<ClaimPermit> {
         let provider = policy.providers.get(&lane.provider)?;
         // Trial calls and the gradual increase after a recovery are left to the claimer.
         if self.health.allowance(&lane.provider, now) != CallAllowance::Unlimited {
@@ -132,12 +123,12 @@ impl EngineState {
         }
         let limits = self.claim_limits(&lane.provider, provider.concurrency);
         let Some(plan) = &provider.pace else {
-            return Some((None, self.permits.try_acquire_for_offer(lane, limits.turns, limits.at_accept)?));
+            return self.permits.try_acquire_for_offer(lane, limits.turns, limits.at_accept);
         };
         // The rate limit is shared with the claimer. Reserve rate capacity first, then take a permit from the claimer's
         // pool. Taking the permit fails if a claim request in flight may have counted on the same capacity.
-        let rate_permit = self.rate_limiter.try_reserve(lane, plan, now)?;
-        Some((Some(rate_permit), self.permits.try_acquire_for_offer(lane, limits.turns, 0)?))
+        let rate = self.rate_limiter.try_reserve(lane, plan, now)?;
+        Some(self.permits.try_acquire_for_offer(lane, limits.turns, 0)?.with_rate(Some(rate)))
     }
 
     /// Passes the granted claims to [`start_attempts`], and releases the capacity reserved for declined offers.
@@ -148,10 +139,10 @@ impl EngineState {
         requested_at: MonotonicTime,
     ) {
         let mut any_granted = false;
-        for (claim, reservation) in claims.into_iter().zip(reservations) {
+        for (claim, Reservation { permit, .. }) in claims.into_iter().zip(reservations) {
             let Some(claim) = claim else { continue };
             let lease_guard = self.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
-            self.accept_offers.lock_granted_claims().push(GrantedClaim { claim, lease_guard, reservation });
+            self.accept_offers.lock_granted_claims().push(GrantedClaim { claim, lease_guard, permit });
             any_granted = true;
         }
         if any_granted {
@@ -179,13 +170,12 @@ pub(super) async fn start_attempts(engine: SharedState, context: WorkerContext) 
         while !granted_claims.is_empty() {
             let count = granted_claims.len().min(MAX_BATCH_ITEMS);
             engine.deps.telemetry.record(&TelemetryEvent::ClaimedAtAccept { count });
-            let claims = granted_claims[..count].iter().map(|granted| &*granted.claim);
+            let claims = granted_claims[..count].iter().map(|granted| (&*granted.claim).into());
             let claimed_when = consent::Claimed::AtAccept;
-            let consent_lookup = consent::load_for_claims(&engine, claims, claimed_when);
-            for GrantedClaim { claim, lease_guard, reservation } in granted_claims.drain(..count) {
-                let Reservation { permit, rate_permit, .. } = reservation;
+            let consent_lookup = consent::load(&engine, claims, claimed_when);
+            for GrantedClaim { claim, lease_guard, permit } in granted_claims.drain(..count) {
                 let consent = consent_lookup.clone();
-                let task = attempt::Task { claim, claimed_when, consent, lease_guard, permit, rate_permit };
+                let task = attempt::Task { claim, claimed_when, consent, lease_guard, permit };
                 attempt::spawn(&engine, task, None);
             }
         }

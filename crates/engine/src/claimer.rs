@@ -217,17 +217,17 @@ async fn claim_and_start(
         record_backlogs(engine, lanes, &claims);
     }
     let claimed_when = consent::Claimed::AfterWaiting;
-    let consent_lookup = consent::load_for_claims(engine, claims.iter(), claimed_when);
+    let consent_lookup = consent::load(engine, claims.iter().map(Into::into), claimed_when);
     for claim in claims {
         let lease_guard = engine.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
-        let permit = engine.permits.acquire(&claim.delivery.lane);
-        let rate_permit = engine.rate_limiter.reserve(&claim.delivery.lane.provider);
+        let lane = &claim.delivery.lane;
+        let permit = engine.permits.acquire(lane).with_rate(engine.rate_limiter.reserve(&lane.provider));
         let isolated_guard = is_isolated.then(|| {
             engine.is_isolated_running.store(true, Ordering::SeqCst);
             IsolatedAttemptGuard(engine.clone())
         });
         let consent = consent_lookup.clone();
-        let task = attempt::Task { claim: Box::new(claim), claimed_when, consent, lease_guard, permit, rate_permit };
+        let task = attempt::Task { claim: Box::new(claim), claimed_when, consent, lease_guard, permit };
         attempt::spawn(engine, task, isolated_guard);
     }
     let now = engine.deps.clock.now();

@@ -9,8 +9,8 @@ use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Notification};
 
 use crate::{EngineDeps, EngineState};
 
-pub(super) fn has_version(claim: &Claim) -> bool {
-    claim.collapse_versions().0.is_some()
+pub(super) fn own_version(notification: &Notification) -> Option<i64> {
+    notification.collapse.as_ref()?.version
 }
 
 /// Whether the delivery may be the fallback for a message that nobody can see any more, because a newer version has
@@ -22,26 +22,14 @@ fn is_fallback(notification: &Notification, delivery: &Delivery) -> bool {
     delivery.pending_stage().is_some() || is_workflow_fallback
 }
 
-/// # Errors
-/// The event to settle if the delivery's address has a newer version or, for a fallback, an earlier stage's address,
-/// a device or the inbox has.
-pub(super) async fn check_newer_versions(
-    engine: &EngineState,
-    claim: &Claim,
-    delivery: &Delivery,
-) -> Result<(), DeliveryEvent> {
-    let groups = replacing_groups(&engine.deps, &claim.notification, delivery).await;
-    let groups = groups.map_err(|error| engine.defer_for_unreadable(claim, "read", error))?;
-    check_versions(engine, claim, delivery, groups).await
-}
-
-/// Like [`check_newer_versions`], without a claim. Returns the version that has replaced the delivery, if any.
+/// Returns the version that has replaced the delivery at its address or, for a fallback, at an earlier stage's address,
+/// on a device or in the inbox.
 pub(super) async fn find_newer_version(
     deps: &EngineDeps,
     notification: &Notification,
     delivery: &Delivery,
 ) -> Result<Option<i64>, StoreError> {
-    let Some(version) = notification.collapse.as_ref().and_then(|collapse| collapse.version) else { return Ok(None) };
+    let Some(version) = own_version(notification) else { return Ok(None) };
     let newest = deps.deliveries.newest_version(replacing_groups(deps, notification, delivery).await?).await?;
     Ok(newest.filter(|newest| *newest > version))
 }

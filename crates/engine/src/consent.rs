@@ -9,13 +9,12 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::consent::{self, Consent, ConsentQuery, ConsentSources};
 use belfry_core::policy::removals::Removals;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Claim;
 use belfry_domain::{DeliveryId, Key};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 
-use crate::removals;
-use crate::settle::SharedState;
+use crate::admission::Candidate;
+use crate::{EngineState, removals};
 
 static DEFAULT_CONSENT: LazyLock<Consent> = LazyLock::new(Consent::default);
 
@@ -27,22 +26,13 @@ pub(super) struct BatchConsent {
 }
 
 impl BatchConsent {
-    /// Returns the delivery's consent, or `None` if it could not be read.
-    pub(super) fn get(&self, delivery: DeliveryId) -> Option<&Consent> {
-        match self.consents.get(&delivery) {
-            None => Some(&DEFAULT_CONSENT),
-            Some(consent) => consent.as_ref().ok(),
-        }
-    }
-
-    /// Returns why the delivery's consent could not be read.
-    pub(super) fn error(&self, delivery: DeliveryId) -> Option<&StoreError> {
-        self.consents.get(&delivery)?.as_ref().err()
+    pub(super) fn get(&self, delivery: DeliveryId) -> Result<&Consent, &StoreError> {
+        self.consents.get(&delivery).map_or(Ok(&DEFAULT_CONSENT), Result::as_ref)
     }
 
     /// Returns the removals of the delivery's recipient, if there are any and they can affect it.
-    pub(super) fn removals(&self, delivery: DeliveryId) -> Option<&Result<Removals, StoreError>> {
-        self.removals.get(&delivery)
+    pub(super) fn removals(&self, delivery: DeliveryId) -> Result<Option<&Removals>, StoreError> {
+        self.removals.get(&delivery).map(Result::as_ref).transpose().map_err(Clone::clone)
     }
 }
 
@@ -57,26 +47,27 @@ pub(super) enum Claimed {
     AfterWaiting,
 }
 
-pub(super) fn load_for_claims<'a>(
-    engine: &SharedState,
-    claims: impl Iterator<Item = &'a Claim>,
+pub(super) fn load<'a>(
+    engine: &EngineState,
+    candidates: impl Iterator<Item = Candidate<'a>>,
     claimed: Claimed,
 ) -> ConsentLookup {
     let policy = engine.policy();
     let holders = engine.deps.holders.as_ref().filter(|_| claimed == Claimed::AfterWaiting).cloned();
     let mut removal_keys = Vec::new();
-    let queries = claims.filter_map(|claim| {
+    let queries = candidates.filter_map(|candidate| {
+        let Candidate { delivery, notification, inputs, .. } = candidate;
         if claimed == Claimed::AfterWaiting {
-            removal_keys.extend(removals::key_for(engine, &policy, claim).map(|key| (claim.delivery.id, key)));
+            removal_keys.extend(removals::key_for(engine, &policy, candidate).map(|key| (delivery.id, key)));
         }
-        let is_required = policy.classes.get(&claim.delivery.class).is_some_and(|class| class.required);
-        let inputs = claim.inputs.as_deref().unwrap_or_default();
-        let mut query = ConsentQuery::new(&claim.delivery, &claim.notification, is_required)
-            .with_phone_hashes(|| engine.deps.renderer.phone_hashes(&claim.delivery, inputs));
-        if let Some(source) = holders.as_ref().filter(|_| policy.offers_unsubscribe(&claim.delivery.class)) {
-            query.include_holders(source.address_sent_alone(&claim.delivery, &claim.notification, inputs));
+        let is_required = policy.classes.get(&delivery.class).is_some_and(|class| class.required);
+        let inputs = inputs.unwrap_or_default();
+        let mut query = ConsentQuery::new(delivery, notification, is_required)
+            .with_phone_hashes(|| engine.deps.renderer.phone_hashes(delivery, inputs));
+        if let Some(source) = holders.as_ref().filter(|_| policy.offers_unsubscribe(&delivery.class)) {
+            query.include_holders(source.address_sent_alone(delivery, notification, inputs));
         }
-        (!query.is_empty()).then_some((claim.delivery.id, query))
+        (!query.is_empty()).then_some((delivery.id, query))
     });
     let (ids, queries): (Vec<DeliveryId>, Vec<ConsentQuery>) = queries.unzip();
     let deps = &engine.deps;

@@ -11,7 +11,8 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::LaneDepth;
 use belfry_core::worker::WorkerContext;
-use belfry_domain::delivery::{DeferReason, StopRequest};
+use belfry_domain::admission::AdmissionVerdict;
+use belfry_domain::delivery::{DeferReason, ParkReason, StopRequest};
 use belfry_domain::escalation::EscalationDecision;
 use belfry_domain::step::{ExpiryAction, Transition};
 use belfry_domain::subject::CallSubject;
@@ -19,9 +20,10 @@ use belfry_domain::{Class, Delivery, DeliveryEvent, Lane, Notification, UnixMs};
 use futures::future::join_all;
 
 use crate::EngineState;
+use crate::admission::{self, Candidate};
+use crate::consent::{self, Claimed};
 use crate::settle::SharedState;
 use crate::unclaimed::UnclaimedWrite;
-use crate::unwanted::{self, Unwanted};
 
 /// How long a lane's oldest due delivery must have waited before the lane is scanned.
 const HELD_AFTER: Duration = Duration::from_secs(5);
@@ -105,14 +107,29 @@ async fn transition_at_expiry(
         Some(EscalationDecision::Unneeded) => ExpiryAction::Stop(StopRequest::Unneeded),
         Some(EscalationDecision::Extend { expires_at }) => ExpiryAction::Extend { expires_at },
         Some(EscalationDecision::Wait { .. } | EscalationDecision::Escalate) => return None,
-        None => match unwanted::check(engine, delivery, notification).await.ok()? {
-            Some(Unwanted::Replaced(stop_request)) => ExpiryAction::Stop(stop_request),
-            Some(Unwanted::Suppressed(reason)) => ExpiryAction::Suppress(reason),
-            None if delivery.parks_on_expiry(notification, &class) => ExpiryAction::Park,
-            None => ExpiryAction::Expire { held_by: find_hold(engine, delivery, notification, &class) },
+        None => match decide_unclaimed(engine, delivery, notification, &class).await.ok()?? {
+            DeliveryEvent::Admitted(AdmissionVerdict::Stop(stop_request)) => ExpiryAction::Stop(stop_request),
+            DeliveryEvent::Admitted(AdmissionVerdict::Suppress(reason)) => ExpiryAction::Suppress(reason),
+            DeliveryEvent::Parked(ParkReason::EndpointFailing) => ExpiryAction::Park,
+            _ => ExpiryAction::Expire { held_by: find_hold(engine, delivery, notification, &class) },
         },
     };
     engine.unclaimed_step(delivery, &class, DeliveryEvent::ExpiryPassed(action), engine.step_context(None))
+}
+
+async fn decide_unclaimed(
+    engine: &EngineState,
+    delivery: &Delivery,
+    notification: &Notification,
+    class: &Class,
+) -> Result<Option<DeliveryEvent>, StoreError> {
+    let inputs = engine.deps.deliveries.without_history().get_inputs(notification.id).await;
+    let inputs =
+        inputs.or_else(|error| if matches!(error, StoreError::Unavailable(_)) { Err(error) } else { Ok(None) })?;
+    let inputs = inputs.as_deref();
+    let candidate = Candidate { delivery, notification, inputs, newest_version: None, may_be_outdated: false };
+    let consents = consent::load(engine, std::iter::once(candidate), Claimed::AfterWaiting).await;
+    admission::decide(engine, candidate, class, &consents).await
 }
 
 /// Returns what holds the delivery, as far as this node knows.

@@ -3,6 +3,7 @@
 //! and domain crates, but not on any store, provider or HTTP code.
 
 mod accept_offers;
+mod admission;
 mod attempt;
 mod batcher;
 mod calls;
@@ -46,7 +47,6 @@ mod tokens;
 mod unanswered_offers;
 mod unclaimed;
 mod unknown_outcomes;
-mod unwanted;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -8,11 +8,13 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::{Lane, Priority};
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 
 use crate::pages::ClaimLimits;
+use crate::rate_limiter::RateReservation;
 
 /// Claiming stops when this many outcomes are waiting to be written.
 const MAX_PENDING_SETTLES: usize = 512;
@@ -93,9 +95,21 @@ pub(super) struct ClaimPermit {
     pool: Pool,
     priority: Priority,
     state: Arc<PermitState>,
+    /// One call under the provider's rate limit, if it has one.
+    rate: Option<RateReservation>,
 }
 
 impl ClaimPermit {
+    pub(super) fn with_rate(mut self, rate: Option<RateReservation>) -> Self {
+        self.rate = rate;
+        self
+    }
+
+    /// Counts the call under the provider's rate limit. The error is the approximate time to retry.
+    pub(super) fn start_call(&mut self, now: MonotonicTime) -> Result<(), MonotonicTime> {
+        self.rate.take().map_or(Ok(()), |mut rate| rate.consume(now))
+    }
+
     /// Whether more deliveries may be due in its lane than the claimer could take.
     pub(super) fn has_backlog(&self) -> bool {
         self.provider.has_backlog[self.priority as usize].load(Ordering::SeqCst)
@@ -104,6 +118,8 @@ impl ClaimPermit {
 
 impl Drop for ClaimPermit {
     fn drop(&mut self) {
+        // The claimer is woken below, and must then see the returned capacity.
+        self.rate = None;
         let previous_count = self.provider.counter(self.pool, self.priority).fetch_sub(1, Ordering::SeqCst);
         self.state.permit_freed.notify_waiters();
         if previous_count == 1 {
@@ -212,7 +228,7 @@ impl Permits {
 
     fn take_permit(&self, provider: Arc<ProviderPermits>, pool: Pool, priority: Priority) -> ClaimPermit {
         provider.counter(pool, priority).fetch_add(1, Ordering::SeqCst);
-        ClaimPermit { provider, pool, priority, state: self.0.clone() }
+        ClaimPermit { provider, pool, priority, state: self.0.clone(), rate: None }
     }
 
     /// Returns a guard to hold during a claim request. Take it before checking for a drain. Otherwise the drain could

@@ -112,13 +112,13 @@ impl RateAllowance {
 }
 
 /// Rate limit capacity reserved for one claim. Returned on drop unless the call was made.
-pub(super) struct RatePermit {
+pub(super) struct RateReservation {
     shares: Arc<Mutex<BTreeMap<String, RateShare>>>,
     provider: String,
     is_consumed: bool,
 }
 
-impl Drop for RatePermit {
+impl Drop for RateReservation {
     fn drop(&mut self) {
         let mut shares = lock_shares(&self.shares);
         if let Some(bucket) = shares.get_mut(&self.provider).and_then(|share| share.bucket.as_mut())
@@ -129,8 +129,8 @@ impl Drop for RatePermit {
     }
 }
 
-impl RatePermit {
-    /// Consumes the permit right before the call.
+impl RateReservation {
+    /// Consumes the reservation right before the call.
     ///
     /// # Errors
     /// The share has changed or expired in the meantime. The error is the approximate time to retry.
@@ -166,13 +166,13 @@ impl SendRateLimiter {
     }
 
     /// Reserves capacity for one claim. Returns `None` if the provider has no rate limit.
-    pub(super) fn reserve(&self, provider: &str) -> Option<RatePermit> {
+    pub(super) fn reserve(&self, provider: &str) -> Option<RateReservation> {
         lock_shares(&self.shares).get_mut(provider)?.bucket.as_mut()?.reserve();
-        Some(RatePermit { shares: self.shares.clone(), provider: provider.to_owned(), is_consumed: false })
+        Some(RateReservation { shares: self.shares.clone(), provider: provider.to_owned(), is_consumed: false })
     }
 
     /// Reserves capacity for one claim in `lane`, if [`Self::allowance`] has any for it.
-    pub(super) fn try_reserve(&self, lane: &Lane, plan: &PacePlan, now: MonotonicTime) -> Option<RatePermit> {
+    pub(super) fn try_reserve(&self, lane: &Lane, plan: &PacePlan, now: MonotonicTime) -> Option<RateReservation> {
         let mut shares = lock_shares(&self.shares);
         let share = shares.get_mut(&lane.provider).filter(|share| share.plan == *plan && now < share.expires_at)?;
         let bucket = share.bucket.as_mut()?;
@@ -180,7 +180,7 @@ impl SendRateLimiter {
             return None;
         }
         bucket.reserve();
-        Some(RatePermit { shares: self.shares.clone(), provider: lane.provider.clone(), is_consumed: false })
+        Some(RateReservation { shares: self.shares.clone(), provider: lane.provider.clone(), is_consumed: false })
     }
 
     /// Applies the current rate limits of `policy`. Returns events for limits that were added, removed or changed,

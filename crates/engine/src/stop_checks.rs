@@ -36,7 +36,7 @@ pub(super) fn new_checker(deps: &EngineDeps) -> (StopChecker, StopCheckerLoop) {
     Batcher::new(deps, |_| "read", check_batch)
 }
 
-pub(super) async fn check(store: &dyn DeliveryStore, ids: &[DeliveryId]) -> Vec<StopCheck> {
+async fn check(store: &dyn DeliveryStore, ids: &[DeliveryId]) -> Vec<StopCheck> {
     let deliveries = match store.load(ids.to_vec()).await {
         Ok(deliveries) => deliveries,
         // A change that only a newer release can read may be a stop.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::provider::CallContext;
 use belfry_core::stored::newer_retry_delay;
 use belfry_domain::admission::AdmissionVerdict;
@@ -45,11 +46,12 @@ enum Evidence {
 
 impl<'c, 'a> Called<'c, 'a> {
     /// Calls the provider. A panic, or an abort once the call may have had an effect, is an unknown outcome.
-    pub async fn new(prepared: &'c mut Prepared<'a>, delivery: &'c Delivery) -> Self {
+    pub async fn new(prepared: &'c mut Prepared<'a>, delivery: &'c Delivery, read_at: MonotonicTime) -> Self {
         let &Attempt { engine, claim, provider, .. } = prepared.attempt;
         prepared.reservations.iter_mut().for_each(CapReservations::mark_call_started);
         let started_at = engine.deps.clock.monotonic();
-        let mut context = CallContext::new(prepared.send_gate(delivery));
+        let gate = prepared.send_gate(delivery, read_at);
+        let mut context = CallContext::new(gate.clone());
         if delivery.channel == ChannelKind::Webhook {
             let traceparent = engine.deps.telemetry.tracer().and_then(|tracer| tracer.call_traceparent(claim));
             context.traceparent = traceparent.or_else(|| claim.notification.traceparent.clone());
@@ -75,6 +77,7 @@ impl<'c, 'a> Called<'c, 'a> {
                 unknown(ReasonCode::Panicked)
             })),
             _ = abort_calls.wait_for(|aborted| *aborted) => context.is_committed().then(|| unknown(ReasonCode::ShutDown)),
+            never = prepared.recheck_until_committed(delivery, &gate, &context, read_at) => match never {},
         };
         let duration = engine.deps.clock.monotonic().saturating_sub(started_at);
         Self { prepared, delivery, context, outcome, duration }

@@ -4,20 +4,17 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::policy::consent::Consent;
 use belfry_core::policy::routing::{RouteSubject, capable_substitute};
 use belfry_core::policy::{ConfiguredProvider, DeviceScope, Policy, Route};
 use belfry_core::ports::deliveries::Claim;
-use belfry_domain::admission::{
-    AdmissionContext, AdmissionVerdict, check_admission, check_expiry_and_stop_requests, max_expiry,
-};
+use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Lane};
 
 use crate::EngineState;
-use crate::calls::{CallSlot, SlotLimit};
+use crate::admission::{self, Candidate};
 use crate::consent::BatchConsent;
 use crate::failover::Failover;
 use crate::leases::HeldLease;
@@ -85,8 +82,8 @@ impl<'a> Attempt<'a> {
         self.class.is_at_most_once() || self.caps.is_some()
     }
 
-    pub async fn acquire_call_slot(&self) -> CallSlot {
-        self.engine.call_slots.acquire(&self.claim.delivery.lane, SlotLimit::Shared(self.provider.concurrency)).await
+    pub fn candidate(&self, delivery: &'a Delivery) -> Candidate<'a> {
+        Candidate { delivery, ..self.claim.into() }
     }
 
     pub fn subject(&self, delivery: &'a Delivery) -> CallSubject<'a> {
@@ -94,7 +91,7 @@ impl<'a> Attempt<'a> {
     }
 
     pub fn failover(&'a self, delivery: &'a Delivery, consents: &'a BatchConsent) -> Failover<'a> {
-        let consent = consents.get(delivery.id);
+        let consent = consents.get(delivery.id).ok();
         Failover {
             engine: self.engine,
             peers: &self.peers,
@@ -106,34 +103,8 @@ impl<'a> Attempt<'a> {
     }
 
     pub fn is_admitted(&self, delivery: &Delivery, consents: &BatchConsent) -> bool {
-        let consent = consents.get(delivery.id);
-        consent.is_some_and(|consent| self.admission_verdict(delivery, consent) == AdmissionVerdict::Call)
-    }
-
-    /// Decides whether the message may be sent now, from data read after the claim.
-    pub fn admission_verdict(&self, delivery: &Delivery, consent: &Consent) -> AdmissionVerdict {
-        let policy = self.engine.policy();
-        let rules = policy.admission_rules(&delivery.class);
-        let subject = self.subject(delivery);
-        // Most messages have no quiet hours, so avoid parsing the inputs unless needed.
-        let has_own_hours =
-            |workspace| consent.preferences.level(workspace).is_some_and(|own| own.quiet_hours.is_some());
-        let has_quiet_hours = rules.quiet_hours.is_some() || has_own_hours(None) || has_own_hours(subject.brand);
-        let time_zone = if has_quiet_hours { self.time_zone() } else { None };
-        let pauses = self.engine.current_pauses();
-        let context = AdmissionContext {
-            subject,
-            rules,
-            is_blocked: consent.is_blocked,
-            suppressions: &consent.suppressions,
-            preferences: &consent.preferences,
-            holders: &consent.holders,
-            tenant_defaults: consent.defaults.for_kind(subject.kind()),
-            max_expiry: max_expiry(&self.claim.notification, self.class),
-            time_zone: time_zone.as_deref(),
-            pauses: pauses.rules(),
-        };
-        check_admission(delivery, self.claim.collapse_versions(), &context, self.engine.deps.clock.now())
+        let check = |consent| admission::check_consent(self.engine, self.candidate(delivery), self.class, consent);
+        consents.get(delivery.id).map(check) == Ok(AdmissionVerdict::Call)
     }
 
     /// Returns the name of the recipient's time zone.

@@ -12,12 +12,12 @@
 //! used steps are boxed so that the futures do not evict each other from the CPU caches.
 
 mod admitted;
+mod call_permit;
 mod called;
 mod context;
 mod pre_send_check;
 mod prepared;
 mod task;
-mod turn;
 
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::{DeliveryEvent, SendOrder};
@@ -27,13 +27,13 @@ use self::called::Called;
 use self::context::Attempt;
 use self::prepared::Prepared;
 pub(super) use self::task::{Task, class_for_provider, spawn};
+use crate::admission;
 use crate::consent::{Claimed, ConsentLookup};
-use crate::rate_limiter::RatePermit;
+use crate::permits::ClaimPermit;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, NoCall, SharedState};
-use crate::unwanted;
 
 /// Sends the claim's message if it may be sent, and records the result. The lease is renewed until then.
-async fn run(engine: SharedState, Task { claim, claimed_when, consent, lease_guard, permit, rate_permit }: Task) {
+async fn run(engine: SharedState, Task { claim, claimed_when, consent, lease_guard, mut permit }: Task) {
     let trace = engine.deps.telemetry.tracer().map(|tracer| (tracer, engine.deps.clock.now()));
     let policy = engine.policy();
     let provider = policy.providers.get(&claim.delivery.lane.provider);
@@ -48,16 +48,19 @@ async fn run(engine: SharedState, Task { claim, claimed_when, consent, lease_gua
     };
 
     let result = match Attempt::new(&engine, &policy, &claim, &class, &lease_guard.lease).await {
-        Ok(attempt) => send(&attempt, &mut claimed, claimed_when, consent, rate_permit).await,
+        Ok(attempt) => send(&attempt, &mut claimed, claimed_when, consent, &mut permit).await,
+        // It has no provider, but only the admission decision knows whether anyone still wants it.
+        Err(DeliveryEvent::Admitted(AdmissionVerdict::Expire)) => {
+            let decision = Box::pin(admission::decide(&engine, (&*claim).into(), &class, &*consent.await)).await;
+            let event = decision.map(|event| event.unwrap_or(DeliveryEvent::Released));
+            Err(event.unwrap_or_else(|error| engine.defer_for_unreadable(&claim, "read", error)).into())
+        }
         Err(event) => Err(NoCall::Settle(event)),
     };
     let event = match result {
         // The delivery has a new URL or device. The next claim checks that address's suppressions.
         Err(NoCall::Settle(event @ DeliveryEvent::TokenChanged { .. })) => {
             Box::pin(engine.record_address_change(&mut claimed, event)).await.ok().map(|()| DeliveryEvent::Released)
-        }
-        Err(NoCall::Settle(DeliveryEvent::Admitted(AdmissionVerdict::Expire))) => {
-            Some(Box::pin(unwanted::event_at_expiry(&engine, &claim)).await)
         }
         Ok(event) | Err(NoCall::Settle(event)) => Some(event),
         Err(NoCall::NothingToSettle) => None,
@@ -81,20 +84,20 @@ async fn send(
     claimed: &mut ClaimedDelivery<'_>,
     claimed_when: Claimed,
     consent: ConsentLookup,
-    rate_permit: Option<RatePermit>,
+    permit: &mut ClaimPermit,
 ) -> Result<DeliveryEvent, NoCall> {
     let admitted = Admitted::new(attempt, &claimed.delivery, claimed_when, consent).await?;
     Box::pin(async move {
         let mut prepared = Prepared::new(attempt, admitted, claimed).await?;
         match attempt.class.send_order {
             SendOrder::RecordThenSend => {
-                attempt.engine.mark_attempted(claimed, prepared.admitted.turn.urgency()).await?
+                attempt.engine.mark_attempted(claimed, prepared.admitted.permit.urgency()).await?
             }
             SendOrder::SendThenRecord => {}
         }
         // If this check stops the call, settling its event also clears the mark.
-        prepared.pre_send_check(&claimed.delivery, rate_permit).await?;
-        let called = Called::new(&mut prepared, &claimed.delivery).await;
+        let read_at = prepared.pre_send_check(&claimed.delivery, permit).await?;
+        let called = Called::new(&mut prepared, &claimed.delivery, read_at).await;
         Ok(called.into_event().await)
     })
     .await

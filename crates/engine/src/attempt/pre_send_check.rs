@@ -1,29 +1,37 @@
 //! The final checks before a provider call. Minutes may have passed since admission, spent waiting for a call slot, the
 //! store or a template, and then inside the provider for a connection.
 
-use std::sync::Arc;
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::pause_cache::{PauseCache, PauseSnapshot};
-use belfry_core::ports::clock::Clock;
-use belfry_core::ports::provider::LeaseGate;
+use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::ports::provider::{CallContext, LeaseGate};
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::quiet_hours::QuietHours;
 use belfry_domain::{Delivery, DeliveryEvent, UnixMs};
+use futures::future::join;
 
 use super::{Attempt, Prepared};
+use crate::batcher::Urgency;
+use crate::consent::{self, Claimed};
+use crate::devices::DeviceLookup;
 use crate::endpoints::EndpointLookup;
 use crate::leases::HeldLease;
-use crate::rate_limiter::RatePermit;
-use crate::stop_checks::{self, StopCheck};
-use crate::{collapse, destinations};
+use crate::permits::ClaimPermit;
+use crate::stop_checks::StopCheck;
+use crate::{admission, destinations};
 
-/// An attempt that has waited this long since admission checks in the store whether a stop was requested in the
-/// meantime.
-const STOP_CHECK_THRESHOLD: Duration = Duration::from_secs(1);
+/// An attempt that has not begun to send reads its delivery and consent again when they are this old.
+pub(super) const RECHECK_AFTER: Duration = Duration::from_secs(1);
+/// If that read is slow, the attempt may not begin to send once they are this old.
+const MAX_DATA_AGE: Duration = Duration::from_secs(2);
 
 /// Checked by the provider right before it sends the first byte that could have an effect.
-struct SendGate {
+pub(super) struct SendGate {
+    /// Until when the last admission decision holds.
+    admitted_until: Mutex<MonotonicTime>,
     lease: Arc<HeldLease>,
     clock: Arc<dyn Clock>,
     expires_at: UnixMs,
@@ -44,64 +52,89 @@ impl LeaseGate for SendGate {
         // A newer pause list has not been checked against this delivery. The next claim checks it.
         let pauses_unchanged =
             self.pauses.snapshot().is_some_and(|current_pauses| Arc::ptr_eq(&current_pauses, &self.checked_pauses));
-        self.lease.allows_call() && now < self.expires_at && outside_quiet_hours && pauses_unchanged
+        let is_admitted = self.clock.monotonic() < *self.admitted_until.lock().unwrap_or_else(PoisonError::into_inner);
+        self.lease.allows_call() && is_admitted && now < self.expires_at && outside_quiet_hours && pauses_unchanged
     }
 }
 
 impl Prepared<'_> {
-    /// Takes the call slot if the attempt has none yet, and decides whether the call may start now.
+    /// Takes the call slot if the attempt has none yet, and decides whether the call may start now. Returns when the
+    /// data for that decision was read.
     ///
     /// # Errors
     /// The event to settle instead. Usually the claim is just released; the next claim finds and records the reason.
     pub async fn pre_send_check(
         &mut self,
         delivery: &Delivery,
-        rate_permit: Option<RatePermit>,
-    ) -> Result<(), DeliveryEvent> {
-        let &Attempt { engine, claim, provider, .. } = self.attempt;
-        if self.admitted.call_slot.is_none() {
-            self.admitted.call_slot = Some(self.attempt.acquire_call_slot().await);
-        }
+        permit: &mut ClaimPermit,
+    ) -> Result<MonotonicTime, DeliveryEvent> {
+        let &Attempt { engine, claim, provider, lease, .. } = self.attempt;
+        self.admitted.permit.wait_for_call_slot(self.attempt).await;
         if destinations::is_outdated(engine, claim, delivery, self.admitted.admitted_at).await {
             return Err(DeliveryEvent::Released);
         }
         EndpointLookup { engine, claim, provider, delivery }.refresh(&mut self.outgoing, &mut self.endpoint).await?;
         engine.check_retry_after(delivery)?;
-        let is_admitted = self.is_still_admitted(delivery).await;
+        let read_at = if engine.deps.clock.monotonic() < lease.requested_at + RECHECK_AFTER {
+            self.attempt.is_admitted(delivery, &self.admitted.consents).then_some(lease.requested_at)
+        } else {
+            Box::pin(self.recheck(delivery)).await
+        };
         // Pauses are checked again regardless of what was read with the claim.
         engine.check_pause(&self.attempt.subject(delivery))?;
         let now = engine.deps.clock.monotonic();
-        if !is_admitted || self.reservations.as_ref().is_some_and(|reservations| !reservations.has_time_for_call(now)) {
-            return Err(DeliveryEvent::Released);
-        }
-        let rate_check = rate_permit.map_or(Ok(()), |mut permit| permit.consume(now));
-        rate_check.map_err(|retry_at| engine.defer_for(retry_at.saturating_sub(now), DeferReason::Pace))
+        let has_time = self.reservations.as_ref().is_none_or(|reservations| reservations.has_time_for_call(now));
+        let read_at = read_at.filter(|_| has_time && lease.allows_call()).ok_or(DeliveryEvent::Released)?;
+        permit.start_call(now).map_err(|retry_at| engine.defer_for(retry_at.saturating_sub(now), DeferReason::Pace))?;
+        Ok(read_at)
     }
 
-    async fn is_still_admitted(&self, delivery: &Delivery) -> bool {
-        let attempt = self.attempt;
-        let time_since_admission = attempt.engine.deps.clock.monotonic().saturating_sub(self.admitted.admitted_at);
-        let is_admitted = || attempt.lease.allows_call() && attempt.is_admitted(delivery, &self.admitted.consents);
-        is_admitted()
-            && (time_since_admission < STOP_CHECK_THRESHOLD || !self.is_stop_requested(delivery).await && is_admitted())
-    }
-
-    /// Whether an operator, a newer version of the message or a receipt for an earlier call has stopped the delivery.
-    async fn is_stop_requested(&self, delivery: &Delivery) -> bool {
-        let &Attempt { engine, claim, .. } = self.attempt;
-        if collapse::has_version(claim)
-            && matches!(
-                Box::pin(collapse::check_newer_versions(engine, claim, delivery)).await,
-                Err(DeliveryEvent::Admitted(_))
-            )
+    /// Reads what the admission decision needs again. Returns when the read began, if the call may still be made.
+    async fn recheck(&self, delivery: &Delivery) -> Option<MonotonicTime> {
+        let &Attempt { engine, claim, class, .. } = self.attempt;
+        let read_at = engine.deps.clock.monotonic();
+        let candidate = self.attempt.candidate(delivery);
+        let consents = consent::load(engine, std::iter::once(candidate), Claimed::AfterWaiting);
+        let (stop_check, consents) = join(engine.stop_checker.write(delivery.id, Urgency::Now), consents).await;
+        if stop_check != Some(StopCheck::NotStopped)
+            || admission::decide(engine, candidate, class, &consents).await != Ok(None)
         {
-            return true;
+            return None;
         }
-        stop_checks::check(&*engine.deps.deliveries, &[delivery.id]).await == [StopCheck::Stopped]
+        // The delivery's own mark is no earlier call, which would tie it to its token.
+        let unmarked = Delivery { marked_attempted: false, ..delivery.clone() };
+        let device = DeviceLookup { engine, claim, delivery: &unmarked }.resolve().await.ok()?;
+        device.is_none_or(|device| *device.address() == self.outgoing.address).then_some(read_at)
+    }
+
+    /// Keeps the gate's decision current while the provider waits for a connection.
+    pub async fn recheck_until_committed(
+        &self,
+        delivery: &Delivery,
+        gate: &SendGate,
+        context: &CallContext,
+        mut read_at: MonotonicTime,
+    ) -> Infallible {
+        let admit_until = |time| *gate.admitted_until.lock().unwrap_or_else(PoisonError::into_inner) = time;
+        loop {
+            gate.clock.sleep_until(read_at + RECHECK_AFTER).await;
+            if context.is_committed() {
+                // A provider may need several requests for one call.
+                admit_until(MonotonicTime::MAX);
+                break;
+            }
+            let Some(new_read_at) = Box::pin(self.recheck(delivery)).await else {
+                admit_until(MonotonicTime::ZERO);
+                break;
+            };
+            read_at = new_read_at;
+            admit_until(read_at + MAX_DATA_AGE);
+        }
+        std::future::pending().await
     }
 
     /// Creates the [`SendGate`] for the delivery's call.
-    pub fn send_gate(&self, delivery: &Delivery) -> Arc<dyn LeaseGate> {
+    pub fn send_gate(&self, delivery: &Delivery, read_at: MonotonicTime) -> Arc<SendGate> {
         let &Attempt { engine, lease, .. } = self.attempt;
         let policy = engine.policy();
         let quiet_hours = policy.admission_rules(&delivery.class).quiet_hours.clone();
@@ -109,6 +142,7 @@ impl Prepared<'_> {
         let checked_pauses = engine.current_pauses();
         let is_paused = engine.check_pause(&self.attempt.subject(delivery)).is_err();
         Arc::new(SendGate {
+            admitted_until: Mutex::new(read_at + MAX_DATA_AGE),
             lease: lease.clone(),
             clock: engine.deps.clock.clone(),
             expires_at: delivery.expires_at,
@@ -121,8 +155,6 @@ impl Prepared<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
-
     use belfry_domain::DeliveryId;
     use belfry_domain::key::{KeyKind, derive_key};
     use belfry_domain::pause::{Pause, PauseTarget};
@@ -131,7 +163,6 @@ mod tests {
     use super::*;
     use crate::leases::LeaseTable;
     use belfry_core::ports::StoreError;
-    use belfry_core::ports::clock::MonotonicTime;
     use belfry_core::ports::deliveries::ClaimToken;
     use belfry_core::ports::due::{DueIndex, DueQuery};
     use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};
@@ -221,7 +252,8 @@ mod tests {
         let leases = LeaseTable::new(clock.clone());
         let guard = leases.insert(id, ClaimToken { fence: 1, nonce: 1 }, Duration::from_secs(30), Duration::ZERO);
         let (lease, checked_pauses) = (guard.lease.clone(), pauses.snapshot().unwrap());
-        SendGate { lease, clock, expires_at: UnixMs(expires_at), quiet_hours, pauses, checked_pauses }
+        let admitted_until = Mutex::new(MAX_DATA_AGE);
+        SendGate { admitted_until, lease, clock, expires_at: UnixMs(expires_at), quiet_hours, pauses, checked_pauses }
     }
 
     /// The gate rechecks expiry and quiet hours because an email may wait a long time for a connection after admission.

@@ -45,7 +45,7 @@ impl<'a> Prepared<'a> {
 
         let mut outgoing = render::render_message(engine, claim, provider, &mut claimed.delivery).await?;
         let delivery = &*claimed.delivery;
-        if let Some(consent) = admitted.consents.get(delivery.id) {
+        if let Ok(consent) = admitted.consents.get(delivery.id) {
             sender_stop::check(engine, provider, route, attempt.subject(delivery), &outgoing, consent)?;
         }
         if attempt.peers.is_empty() && !route.is_empty() {

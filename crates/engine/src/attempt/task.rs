@@ -13,7 +13,6 @@ use futures::FutureExt;
 use crate::consent::{Claimed, ConsentLookup};
 use crate::leases::LeaseGuard;
 use crate::permits::ClaimPermit;
-use crate::rate_limiter::RatePermit;
 use crate::settle::{ClaimedDelivery, SharedState};
 use crate::{EngineState, IsolatedAttemptGuard, suppressions};
 
@@ -25,8 +24,6 @@ pub(crate) struct Task {
     pub lease_guard: LeaseGuard,
     /// One of the lane's limited number of claims.
     pub permit: ClaimPermit,
-    /// One call under the provider's rate limit, if it has one.
-    pub rate_permit: Option<RatePermit>,
 }
 
 /// Starts an attempt in a task of its own.
