@@ -1,9 +1,10 @@
-//! Discovers a Cluster's slot assignment from one of its servers, using `CLUSTER SLOTS`, which every Redis version
-//! supports.
+//! Discovers a Cluster's slot assignment, using `CLUSTER SLOTS`, which every Redis version supports.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use redis::Value;
 use tokio::time::Instant;
 
@@ -24,33 +25,51 @@ struct SlotRange {
     primary: Address,
 }
 
-/// Queries the known servers, then the configured seeds, until one returns the slot assignment.
+/// A server's address, and the slot assignment that it reports.
+type Answer = (Address, Vec<SlotRange>);
+
+/// Asks the known primaries, and the configured seeds too unless those all agree.
 ///
 /// # Errors
 /// No server returned the slot assignment.
 pub async fn discover(servers: &ServerMap, seeds: &[Address], deadline: Instant) -> Result<(), RedisErrorKind> {
-    let primaries = servers.snapshot();
-    let other_seeds = seeds.iter().filter(|seed| !primaries.nodes.iter().any(|node| node.server.address == **seed));
-    let other_seeds: Vec<Arc<RedisNode>> = other_seeds.map(|seed| servers.new_node(seed.clone())).collect();
-    let mut last_error = RedisErrorKind::NoServer;
-    for node in primaries.nodes.iter().chain(&other_seeds) {
-        let command = redis::cmd("CLUSTER").arg("SLOTS").to_owned();
-        match node.query(command, deadline.min(Instant::now() + QUERY_TIMEOUT)).await {
-            Ok(reply) => {
-                let ranges = parse_ranges(&reply, &node.server.address);
-                if !ranges.is_empty() {
-                    servers.set_primaries(build_slot_table(
-                        servers,
-                        &ranges,
-                        primaries.nodes.iter().chain(&other_seeds),
-                    ));
-                    return Ok(());
-                }
-            }
-            Err(error) => last_error = error,
-        }
+    let mut nodes = servers.snapshot().nodes;
+    let mut replies = query_all(&nodes, deadline).await;
+    let has_same_ranges =
+        |reply: &Result<Answer, _>| matches!((reply, &replies[0]), (Ok(one), Ok(other)) if one.1 == other.1);
+    if replies.is_empty() || !replies.iter().all(has_same_ranges) {
+        let other_seeds = seeds.iter().filter(|seed| !nodes.iter().any(|node| node.server.address == **seed));
+        let other_seeds = Vec::from_iter(other_seeds.map(|seed| servers.new_node(seed.clone())));
+        replies.extend(query_all(&other_seeds, deadline).await);
+        nodes.extend(other_seeds);
     }
-    Err(last_error)
+    let last_error = replies.iter().rev().find_map(|reply| reply.as_ref().err().cloned());
+    let answers = Vec::from_iter(replies.into_iter().flatten());
+    let ranges = choose_ranges(&answers).ok_or(last_error.unwrap_or(RedisErrorKind::NoServer))?;
+    servers.set_primaries(build_slot_table(servers, ranges, nodes.iter()));
+    Ok(())
+}
+
+async fn query_all(nodes: &[Arc<RedisNode>], deadline: Instant) -> Vec<Result<Answer, RedisErrorKind>> {
+    let deadline = deadline.min(Instant::now() + QUERY_TIMEOUT);
+    let queries = nodes.iter().map(|node| async move {
+        let reply = node.query(redis::cmd("CLUSTER").arg("SLOTS").to_owned(), deadline).await?;
+        let mut ranges = parse_ranges(&reply, &node.server.address);
+        ranges.sort_by_key(|range| range.first);
+        if ranges.is_empty() { Err(RedisErrorKind::NoServer) } else { Ok((node.server.address.clone(), ranges)) }
+    });
+    join_all(queries).await
+}
+
+/// Returns the assignment that most servers report, because a primary that is cut off does not know that it was
+/// replaced. In a tie, it is recognised by naming itself while another server does not name it.
+fn choose_ranges(answers: &[Answer]) -> Option<&[SlotRange]> {
+    let rank = |ranges: &&[SlotRange]| {
+        let vote_count = answers.iter().filter(|(_, other_ranges)| other_ranges == ranges).count();
+        let is_named = |(address, _): &&Answer| ranges.iter().any(|range| range.primary == *address);
+        (Reverse(vote_count), answers.iter().filter(is_named).count())
+    };
+    answers.iter().map(|(_, ranges)| ranges.as_slice()).min_by_key(rank)
 }
 
 /// Builds the slot table, reusing the connections of servers that are still present.
@@ -95,6 +114,21 @@ fn parse_range(entry: &Value, queried_address: &Address) -> Option<SlotRange> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_replaced_primary_is_outvoted() {
+        let address = |port| Address { host: "redis".into(), port };
+        let answer = |port, first_primary| {
+            let ranges = [(0, first_primary), (1, 2), (2, 3)];
+            (
+                address(port),
+                ranges.map(|(slot, port)| SlotRange { first: slot, last: slot, primary: address(port) }).into(),
+            )
+        };
+        for answers in [vec![answer(1, 1), answer(2, 4), answer(3, 4)], vec![answer(1, 1), answer(2, 4)]] {
+            assert_eq!(choose_ranges(&answers).unwrap()[0].primary, address(4));
+        }
+    }
 
     #[test]
     fn a_missing_host_means_the_queried_server() {
