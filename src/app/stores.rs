@@ -367,6 +367,12 @@ impl Stores {
         store.persistence_warnings().await
     }
 
+    /// Describes how Redis's replication falls short of what a failure needs.
+    pub async fn replication_advice(&self) -> Vec<String> {
+        let StoreBackend::Redis(store) = &self.backend else { return Vec::new() };
+        store.replication_advice().await
+    }
+
     /// Describes the safety checks that are limited or impossible because the store's servers withhold information.
     pub async fn limitations(&self) -> Vec<String> {
         let StoreBackend::Redis(store) = &self.backend else { return Vec::new() };

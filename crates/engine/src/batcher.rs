@@ -44,6 +44,8 @@ struct PendingWrite<T, R> {
     item: T,
     urgency: Urgency,
     reply: oneshot::Sender<R>,
+    /// `None` if the write is retried until the store accepts it.
+    retries_left: Option<u8>,
 }
 
 /// The handle through which tasks submit writes.
@@ -99,15 +101,25 @@ where
     /// Submits a write and returns its result. Returns `None` if the batcher is gone (the node is shutting down) or
     /// lost the write in a panic.
     pub(super) async fn write(&self, item: T, urgency: Urgency) -> Option<R> {
+        self.submit(item, urgency, None).await
+    }
+
+    /// Like [`Self::write`], but also returns `None` if one retry fails too. This is for a write that precedes a call,
+    /// whose attempt holds permits that the deliveries of healthy shards need.
+    pub(super) async fn try_write(&self, item: T, urgency: Urgency) -> Option<R> {
+        self.submit(item, urgency, Some(1)).await
+    }
+
+    async fn submit(&self, item: T, urgency: Urgency, retries_left: Option<u8>) -> Option<R> {
         let (reply, response) = oneshot::channel();
-        self.queue.send(PendingWrite { item, urgency, reply }).await.ok()?;
+        self.queue.send(PendingWrite { item, urgency, reply, retries_left }).await.ok()?;
         response.await.ok()
     }
 
     /// Submits a write without waiting for its result. The write is dropped if the queue is full.
     pub(super) fn write_detached(&self, item: T) {
         let (reply, _) = oneshot::channel();
-        drop(self.queue.try_send(PendingWrite { item, urgency: Urgency::Soon, reply }));
+        drop(self.queue.try_send(PendingWrite { item, urgency: Urgency::Soon, reply, retries_left: None }));
     }
 }
 
@@ -188,6 +200,8 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
         let any_failed = !failed_writes.is_empty();
         if let Some(operation) = failed_writes.last().map(|pending| (self.operation)(&pending.item)) {
             self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error });
+            failed_writes.retain(|pending| pending.retries_left != Some(0));
+            failed_writes.iter_mut().flat_map(|pending| &mut pending.retries_left).for_each(|count| *count -= 1);
             self.lock_retry_queue().extend(failed_writes);
             self.retry_needed.notify_one();
         }

@@ -13,6 +13,7 @@ use belfry_domain::admission::{AdmissionVerdict, full_cap_verdict};
 use belfry_domain::caps::{
     Cap, CapFull, ReservationOutcome, orphaned_reservations, required_reservations, reservation_key,
 };
+use belfry_domain::delivery::DeferReason;
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, DeliveryEvent, Key, Notification, Outcome, Reason, ReasonCode};
 
@@ -146,12 +147,13 @@ impl<'a> CapReservations<'a> {
             max_duration: MAX_RESERVATION_DURATION,
         };
         // Urgent, because the provider is waiting for this call.
-        let result = engine.cap_writer.reserve.write(request, Urgency::Now).await.ok_or(NoCall::NothingToSettle)?;
-        let (index, cap_full, store_now) = match result {
-            ReserveResult::Reserved => return Ok(Some(reservations)),
-            ReserveResult::Full { index, full: cap_full, now } => (index, cap_full, now),
-            // The batcher retries until the store answers, so this does not occur.
-            ReserveResult::Unavailable => return Err(NoCall::NothingToSettle),
+        let (index, cap_full, store_now) = match engine.cap_writer.reserve.try_write(request, Urgency::Now).await {
+            Some(ReserveResult::Reserved) => return Ok(Some(reservations)),
+            Some(ReserveResult::Full { index, full: cap_full, now }) => (index, cap_full, now),
+            // The caps may be on another shard than the delivery, which would be claimed again at once.
+            Some(ReserveResult::Unavailable) | None => {
+                return Err(engine.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Retry).into());
+            }
         };
         // Convert to this node's clock. Otherwise a skewed store clock could make the delivery retry in a tight loop.
         let now = engine.deps.clock.now();

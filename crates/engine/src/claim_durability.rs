@@ -13,6 +13,8 @@ use crate::leases::HeldLease;
 
 /// Delay between checks of whether a claim is durable.
 const RECHECK_DELAY: Duration = Duration::from_millis(200);
+/// The attempt holds a permit, which the deliveries of healthy shards need.
+const MAX_CHECKS: usize = 2;
 /// Minimum duration of a store failover. Within this time of the claim request, the primary cannot have changed.
 const MIN_FAILOVER_TIME: Duration = Duration::from_millis(250);
 
@@ -21,10 +23,11 @@ pub(super) async fn wait_until_durable(engine: &EngineState, lease: &HeldLease) 
     let mut abort_calls = engine.abort_calls.subscribe();
     // A later response may come from a new primary, which confirms only the data it has and may lack this claim.
     let mut may_have_failed_over = engine.deps.clock.monotonic() >= lease.requested_at + MIN_FAILOVER_TIME;
-    loop {
+    let ids = [lease.id.0];
+    for _ in 0..MAX_CHECKS {
         let durability_result = tokio::select! {
             biased;
-            durability_result = engine.deps.deliveries.wait_until_durable() => durability_result,
+            durability_result = engine.deps.deliveries.wait_until_durable_for(&ids) => durability_result,
             _ = abort_calls.wait_for(|aborted| *aborted) => return false,
         };
         let still_held = match durability_result {
@@ -43,6 +46,7 @@ pub(super) async fn wait_until_durable(engine: &EngineState, lease: &HeldLease) 
         }
         engine.sleep(RECHECK_DELAY).await;
     }
+    false
 }
 
 async fn is_claim_still_held(engine: &EngineState, lease: &HeldLease) -> Result<bool, StoreError> {

@@ -60,7 +60,7 @@ impl ClaimWriter {
     }
 
     pub(super) async fn mark(&self, request: MarkAttemptedRequest, urgency: Urgency) -> Option<WriteResult> {
-        self.marks.write(ClaimWrite::Mark(request), urgency).await
+        self.marks.try_write(ClaimWrite::Mark(request), urgency).await
     }
 
     pub(super) async fn settle(&self, request: SettleRequest, class: &Class, urgency: Urgency) -> Option<WriteResult> {

@@ -91,9 +91,9 @@ impl EngineState {
                 Box::pin(self.settle(claimed.clone(), DeliveryEvent::Released)).await;
                 Err(NoCall::NothingToSettle)
             }
-            Some(WriteResult::Stale | WriteResult::NotFound | WriteResult::Unavailable) | None => {
-                Err(NoCall::NothingToSettle)
-            }
+            Some(WriteResult::Stale | WriteResult::NotFound) => Err(NoCall::NothingToSettle),
+            // The mark may have been written. Settling the claim clears it.
+            Some(WriteResult::Unavailable) | None => Err(NoCall::Settle(DeliveryEvent::Released)),
         }
     }
 

@@ -42,11 +42,18 @@ impl RedisStore {
         Ok(replies::into_list(reply)?.into_iter().next())
     }
 
+    /// What a starting node waits for when it writes a value that the store has already. If the installation's primary
+    /// lacks replicas, the node must still come up and serve the other shards.
+    fn wait_for_existing(&self) -> WaitFor {
+        let lacks_replicas = self.client.lacks_replicas(&self.key_names.installation("install"));
+        if lacks_replicas && self.client.is_cluster() { WaitFor::Executed } else { WaitFor::Durable }
+    }
+
     /// Returns the stored layout version and shard count, first storing the given ones if none exist.
     pub(super) async fn init_layout(&self, layout_version: u64, shard_count: u16) -> Result<(u64, u16)> {
         let args = vec![layout_version.to_string().into_bytes(), shard_count.to_string().into_bytes()];
-        let reply =
-            self.run_installation_op("layout", args, WaitFor::Durable).await?.ok_or_else(|| corrupt("the layout"))?;
+        let reply = self.run_installation_op("layout", args, self.wait_for_existing()).await?;
+        let reply = reply.ok_or_else(|| corrupt("the layout"))?;
         let [layout_version, shard_count] = replies::into_array(reply)?;
         parse_layout(&layout_version, &shard_count)
     }
@@ -98,7 +105,8 @@ fn parse_layout(layout_version: &Value, shard_count: &Value) -> Result<(u64, u16
 #[async_trait]
 impl InstallationStore for RedisStore {
     async fn get_or_init_secret(&self, candidate: [u8; 32]) -> Result<[u8; 32]> {
-        let stored_secret = self.run_installation_op("secret", vec![candidate.to_vec()], WaitFor::Durable).await?;
+        let stored_secret =
+            self.run_installation_op("secret", vec![candidate.to_vec()], self.wait_for_existing()).await?;
         let stored_secret = replies::into_bytes(stored_secret.ok_or_else(|| corrupt("the secret"))?)?;
         let secret: [u8; 32] = stored_secret.try_into().map_err(|_| corrupt("the secret"))?;
         Ok(*self.secret.get_or_init(|| secret))
@@ -116,7 +124,11 @@ impl InstallationStore for RedisStore {
 
     async fn put_raw_snapshot(&self, version: &str, value: RawValue) -> Result<()> {
         let args = snapshot_args(version.into(), value, signed_arg(self.clock.now().0));
-        self.run_installation_op("keep_template", args, WaitFor::Durable).await?;
+        let mut wait_for = self.wait_for_existing();
+        if wait_for == WaitFor::Executed && self.get_raw_snapshot(version).await?.is_none() {
+            wait_for = WaitFor::Durable;
+        }
+        self.run_installation_op("keep_template", args, wait_for).await?;
         self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).insert(version.to_owned());
         Ok(())
     }

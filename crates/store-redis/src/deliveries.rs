@@ -1,5 +1,7 @@
 //! Implements [`DeliveryStore`] for Redis by delegating each operation to its module.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
@@ -11,7 +13,8 @@ use belfry_core::ports::deliveries::{
 };
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
-use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
+use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
+use futures::future::try_join_all;
 
 use crate::codec::Result;
 use crate::store::RedisStore;
@@ -99,6 +102,12 @@ impl DeliveryStore for RedisStore {
 
     async fn wait_until_durable(&self) -> Result<()> {
         self.client.wait_durable().await
+    }
+
+    async fn wait_until_durable_for(&self, ids: &[Key]) -> Result<()> {
+        let shards = BTreeSet::from_iter(ids.iter().map(|id| self.key_names.shard_of(id)));
+        let keys = Vec::from_iter(shards.into_iter().map(|shard| self.key_names.sequence(shard)));
+        try_join_all(keys.iter().map(|key| self.client.wait_durable_at(key))).await.map(drop)
     }
 
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>> {

@@ -1,6 +1,7 @@
 //! Health checks: whether the store is usable, and what data it has lost.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use belfry_core::ports::StoreError;
 
@@ -30,7 +31,8 @@ impl RedisStore {
         }
         let findings = self.client.check().await;
         // The whole store is unavailable if no server is usable, or if a server's settings allow it to evict records.
-        let all_servers_unusable = findings.len() >= self.client.primary_count();
+        let unusable_count = findings.iter().filter(|finding| finding.code != "slots").count();
+        let all_servers_unusable = unusable_count >= self.client.primary_count();
         if let Some(finding) = findings.iter().find(|finding| all_servers_unusable || finding.risks_data_loss()) {
             return Err(StoreError::Unavailable(finding.text.clone().into()));
         }
@@ -71,6 +73,28 @@ impl RedisStore {
         self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed })
             .await
             .map(drop)
+    }
+
+    pub(super) fn lacks_replicas(&self, shard: u16) -> bool {
+        self.client.waits_for_replicas() && self.client.lacks_replicas(&self.key_names.sequence(shard))
+    }
+
+    /// Finds the primaries that have too few replicas, and claims nothing from their shards for `pause`. No call could be
+    /// made for such a claim, and it would take a permit from the other shards.
+    pub(super) async fn check_replicas(&self, pause: Duration) -> Result<()> {
+        if !self.client.waits_for_replicas() {
+            return Ok(());
+        }
+        let result = self.client.wait_durable_anywhere().await;
+        for shard in (0..self.key_names.shard_count()).filter(|shard| self.lacks_replicas(*shard)) {
+            self.shards[usize::from(shard)].pause(self.clock.monotonic() + pause);
+        }
+        result
+    }
+
+    /// Describes how the servers' replication falls short of what a failure needs.
+    pub async fn replication_advice(&self) -> Vec<String> {
+        self.client.replication_advice().await
     }
 
     /// Returns the problems that make the servers unfit for use, whether or not an installation exists there.

@@ -103,6 +103,7 @@ async fn monitor_installation(weak_store: Weak<RedisStore>, context: WorkerConte
         };
         // A failed check is retried in the next round.
         store.verify_installation().await.ok();
+        store.check_replicas(2 * CHECK_INTERVAL).await.ok();
         drop(store);
         context.sleep(CHECK_INTERVAL).await;
     }

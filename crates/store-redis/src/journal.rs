@@ -34,9 +34,10 @@ impl JournalStore for RedisStore {
     }
 
     async fn fetch_changes(&self, sink: &str, node: &str) -> Result<JournalBatch> {
-        let shard_batches = successful_replies(
-            join_all((0..self.key_names.shard_count()).map(|shard| self.fetch_shard_changes(shard, sink, node))).await,
-        )?;
+        // A change that cannot become durable would keep the rest of its batch from being published.
+        let shards = (0..self.key_names.shard_count()).filter(|shard| !self.lacks_replicas(*shard));
+        let shard_batches =
+            successful_replies(join_all(shards.map(|shard| self.fetch_shard_changes(shard, sink, node))).await)?;
         Ok(JournalBatch {
             lag: shard_batches.iter().map(|batch| batch.lag).sum(),
             newer_entries: shard_batches.iter().flat_map(|batch| batch.newer_entries.clone()).collect(),

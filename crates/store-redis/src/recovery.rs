@@ -254,7 +254,8 @@ impl RedisStore {
         })
     }
 
-    /// Runs a recovery script, bypassing the rollback check that would reject it.
+    /// Runs a recovery script, bypassing the rollback check that would reject it. It waits for no replica, because a
+    /// promoted server may have none, and the loss of its writes would start another recovery.
     pub(super) async fn run_recovery_script(
         &self,
         shard: u16,
@@ -264,7 +265,7 @@ impl RedisStore {
     ) -> Result<Vec<Value>> {
         let (keys, args) = self.with_common_args(shard, &ShardWatermark::any(), keys, args);
         replies::into_list(
-            self.client.run(ScriptCall { script, keys, args, wait_for: WaitFor::Durable, generation: None }).await?,
+            self.client.run(ScriptCall { script, keys, args, wait_for: WaitFor::Executed, generation: None }).await?,
         )
     }
 }

@@ -265,7 +265,13 @@ impl RedisStore {
     /// # Errors
     /// They do not match, or the store is unavailable.
     pub async fn prepare(&self) -> std::result::Result<(), PrepareError> {
-        self.client.wait_durable().await.map_err(PrepareError::NotDurable)?;
+        if let Err(error) = self.client.wait_durable().await {
+            // The second wait also establishes which primaries lack replicas.
+            let can_serve_a_shard = self.client.wait_durable_anywhere().await.is_ok();
+            if !can_serve_a_shard || !self.is_initialized().await? {
+                return Err(PrepareError::NotDurable(error));
+            }
+        }
         self.check_layout_compatible(self.init_layout(LAYOUT_VERSION, self.key_names.shard_count()).await?)?;
         self.initialized.store(true, Ordering::SeqCst);
         // Best effort: if one shard is unavailable, the others still get the restore hold. Only the node that places a

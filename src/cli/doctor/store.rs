@@ -49,6 +49,8 @@ pub(super) async fn check_store(
     let redis_limitations = stores.limitations().await;
     checks.extend(redis_limitations.into_iter().map(redis_limitation_note));
     checks.extend(warnings.into_iter().map(|warning| CheckResult::new("persistence", CheckVerdict::Note, warning)));
+    let replication_advice = stores.replication_advice().await.into_iter();
+    checks.extend(replication_advice.map(|advice| CheckResult::new("replication", CheckVerdict::Note, advice)));
     match (stores.worker_counter())().await {
         Ok(Some(0)) => checks.push(CheckResult::new(
             "workers",

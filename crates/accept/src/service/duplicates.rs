@@ -136,7 +136,7 @@ impl IntakeService {
         let stored_record = self.deliveries.read(&caller.owner(), id).await;
         let read_error = stored_record.as_ref().err().cloned();
         if let Ok(Some(record)) = stored_record {
-            self.deliveries.wait_until_durable().await?;
+            self.deliveries.wait_until_durable_for(&[id.0]).await?;
             return Ok(Some(StoredIntent::Record(Box::new(record))));
         }
         // The class, and its window, may no longer exist; the longest configured window is the best estimate.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{Delivery, DeliveryId, Lane, Notification, NotificationId, Priority, UnixMs};
+use belfry_domain::{Delivery, DeliveryId, Key, Lane, Notification, NotificationId, Priority, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
@@ -387,6 +387,11 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// are not yet on disk, so answering a duplicate from a read alone could acknowledge data that a power cut would
     /// lose.
     async fn wait_until_durable(&self) -> Result<(), StoreError>;
+
+    /// Like [`Self::wait_until_durable`], for the shards that have these ids, so that another's trouble delays nothing.
+    async fn wait_until_durable_for(&self, _ids: &[Key]) -> Result<(), StoreError> {
+        self.wait_until_durable().await
+    }
 
     /// Returns the record that a delivery belongs to, or `None` if it is absent or another owner's.
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>, StoreError>;

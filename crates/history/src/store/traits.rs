@@ -20,7 +20,7 @@ use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore}
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_core::ports::support::{CapUsage, DuplicateRequest, SupportStore};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
-use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
+use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
 
 use super::{CombinedStore, duplicates};
 use crate::Result;
@@ -125,6 +125,10 @@ impl DeliveryStore for CombinedStore {
 
     async fn wait_until_durable(&self) -> Result<()> {
         self.live.wait_until_durable().await
+    }
+
+    async fn wait_until_durable_for(&self, ids: &[Key]) -> Result<()> {
+        self.live.wait_until_durable_for(ids).await
     }
 
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>> {

@@ -28,7 +28,8 @@ impl DeliveryService {
                 if any_rejected {
                     // A duplicate gets the same response as the original, so the original's write must be durable
                     // first.
-                    self.deliveries.wait_until_durable().await?;
+                    let ids = Vec::from_iter(deliveries.iter().map(|delivery| delivery.id.0));
+                    self.deliveries.wait_until_durable_for(&ids).await?;
                 }
                 return Ok(deliveries);
             }

@@ -219,7 +219,7 @@ impl DeliveryService {
                 Err(error) => {
                     // A duplicate gets the same response as the original, so the original's write must be durable
                     // first.
-                    self.deliveries.wait_until_durable().await?;
+                    self.deliveries.wait_until_durable_for(&[delivery.id.0]).await?;
                     return Ok(TransitionOutcome::Rejected(error, Box::new(delivery)));
                 }
             };

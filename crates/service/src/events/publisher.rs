@@ -88,6 +88,12 @@ enum EventLocation {
     Reply(Box<QueuedReply>),
 }
 
+impl EventLocation {
+    const fn delivery_key(&self) -> Option<Key> {
+        if let Self::Journal(_, change) = self { Some(change.delivery.0) } else { None }
+    }
+}
+
 #[derive(Default)]
 struct Batch {
     events: Vec<OutboundEvent>,
@@ -149,7 +155,10 @@ impl Publisher {
             };
             if !events.is_empty() {
                 // Never publish a change that a power failure could still undo.
-                self.deliveries.wait_until_durable().await?;
+                match pending.iter().map(EventLocation::delivery_key).collect::<Option<Vec<_>>>() {
+                    Some(ids) => self.deliveries.wait_until_durable_for(&ids).await?,
+                    None => self.deliveries.wait_until_durable().await?,
+                }
                 sink.publish(&events, &mut confirmed_indices).await?;
             }
             *connection = Some(sink);

@@ -167,7 +167,8 @@ async fn run_batch(
     method: DurabilityMethod,
 ) -> usize {
     let wait_timeout = method.batch_tuning().wait_timeout;
-    let deadline = Instant::now() + wait_timeout + TIMEOUT_MARGIN;
+    let started_at = Instant::now();
+    let deadline = started_at + wait_timeout + TIMEOUT_MARGIN;
     let hash_tag = batch.first().map(|request| request.hash_tag.clone()).unwrap_or_default();
     let mut batch = batch;
     let has_commands: Vec<bool> = batch.iter().map(|request| request.command.is_some()).collect();
@@ -179,6 +180,11 @@ async fn run_batch(
         Err(error) => batch.into_iter().for_each(|request| send_reply(request, Err(error.clone()))),
         Ok(mut replies) => {
             let durability_result = check_durable(replies.pop(), replies.pop(), method);
+            if let (DurabilityMethod::Replicas(_), Ok(()) | Err(RedisErrorKind::NotDurable)) =
+                (method, &durability_result)
+            {
+                server.replicas.record_wait(started_at, durability_result.is_ok());
+            }
             let mut command_replies = replies.into_iter();
             for (request, has_command) in batch.into_iter().zip(has_commands) {
                 let result = if has_command {

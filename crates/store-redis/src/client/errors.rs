@@ -57,6 +57,8 @@ pub enum RedisErrorKind {
     NoServer,
     /// The call ran, but does not have the configured durability yet.
     NotDurable,
+    /// The call did not run, because it could not have had the configured durability.
+    LacksReplicas,
     /// The server cannot provide the configured durability or setup, with the reason.
     Unsupported(&'static str),
     /// Any other error code, or a placeholder if the text has no valid code.
@@ -239,7 +241,7 @@ impl RedisErrorKind {
             Self::Timeout => "LATE",
             Self::NotPrimary => "NOTPRIMARY",
             Self::NoServer => "NOSERVER",
-            Self::NotDurable => "NOTDURABLE",
+            Self::NotDurable | Self::LacksReplicas => "NOTDURABLE",
             Self::Unsupported(_) => "UNFIT",
             Self::Other(code) => code,
             known => ERROR_CODES.iter().find(|(_, kind)| kind == known).map_or("ERR", |(name, _)| name),
@@ -259,9 +261,12 @@ impl RedisErrorKind {
             | Self::Timeout => RecoveryAction::FindPrimary,
             Self::Moved { .. } | Self::ClusterDown | Self::NoServer => RecoveryAction::RefreshSlots,
             Self::Ask | Self::TryAgain | Self::Script(_) => RecoveryAction::ShardUnavailable,
-            Self::Loading | Self::Busy | Self::NoReplicas | Self::NotDurable | Self::TooManyClients => {
-                RecoveryAction::ServerUnavailable
-            }
+            Self::Loading
+            | Self::Busy
+            | Self::NoReplicas
+            | Self::NotDurable
+            | Self::LacksReplicas
+            | Self::TooManyClients => RecoveryAction::ServerUnavailable,
             Self::OutOfMemory
             | Self::Misconfigured
             | Self::CrossSlot
@@ -312,6 +317,7 @@ impl RedisErrorKind {
             Self::Timeout => "timed out; the call may still have been executed",
             Self::NotPrimary => "the server is not a primary; looking for the primary",
             Self::NoServer => "no known server serves this key",
+            Self::LacksReplicas => "the server has fewer replicas than store.redis.durability requires",
             Self::NotDurable => "the record was written, but is not yet as durable as store.redis.durability requires",
             Self::Unsupported(reason) => reason,
             Self::Other(_) => "Redis rejected the call with an unrecognized error",

@@ -29,6 +29,7 @@ mod memory;
 mod node;
 mod persistence;
 mod pinning;
+mod replicas;
 mod scripting;
 mod sentinel;
 mod settings;
@@ -348,16 +349,40 @@ impl RedisClient {
     /// # Errors
     /// The data is not durable, or that cannot be confirmed.
     pub async fn wait_durable(&self) -> Result<(), StoreError> {
+        self.wait_durable_on_each().await?.into_iter().collect()
+    }
+
+    /// Like [`Self::wait_durable`], but succeeds if any primary does.
+    ///
+    /// # Errors
+    /// No primary can confirm it.
+    pub async fn wait_durable_anywhere(&self) -> Result<(), StoreError> {
+        self.wait_durable_on_each().await?.into_iter().reduce(Result::or).unwrap_or(Ok(()))
+    }
+
+    async fn wait_durable_on_each(&self) -> Result<Vec<Result<(), StoreError>>, StoreError> {
         self.ensure_topology_watch();
+        let primaries = self.servers.primaries(Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await?;
+        let hash_tags =
+            Vec::from_iter((0..primaries.nodes.len()).filter_map(|index| primaries.hash_tag_for_node(index)));
+        Ok(futures::future::join_all(hash_tags.iter().map(|hash_tag| self.wait_durable_at(hash_tag))).await)
+    }
+
+    /// Like [`Self::wait_durable`], for the primary that serves `key`.
+    ///
+    /// # Errors
+    /// The data is not durable, or that cannot be confirmed.
+    pub async fn wait_durable_at(&self, key: &[u8]) -> Result<(), StoreError> {
         let deadline = Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN;
-        let primaries = self.servers.primaries(deadline).await?;
-        let waits = primaries.nodes.iter().enumerate().map(async |(index, node)| {
-            let Some(hash_tag) = primaries.hash_tag_for_node(index) else { return Ok(()) };
-            node.wait_durable(&hash_tag, deadline)
-                .await
-                .map_err(|failure| unavailable_at(&node.server.address, &failure))
-        });
-        futures::future::try_join_all(waits).await.map(|_| ())
+        let node = self.servers.node_for_key(key, deadline).await?;
+        let result = node.wait_durable(slot::hash_tag(key), deadline).await;
+        result.map_err(|failure| unavailable_at(&node.server.address, &failure))
+    }
+
+    /// Whether the primary that serves `key` is known to have too few replicas.
+    #[must_use]
+    pub fn lacks_replicas(&self, key: &[u8]) -> bool {
+        self.servers.snapshot().node_for_key(key).is_some_and(|node| node.server.replicas.are_lacking())
     }
 
     /// Returns the problems that make the servers unfit for use. Empty if all is well.
@@ -404,6 +429,11 @@ impl RedisClient {
     pub async fn persistence_warnings(&self) -> Vec<String> {
         self.ensure_topology_watch();
         persistence::persistence_warnings(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
+    }
+
+    /// Describes how the primaries' replication falls short of what a failure needs.
+    pub async fn replication_advice(&self) -> Vec<String> {
+        persistence::replication_advice(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
     }
 
     /// Calls `on_wake` for every published wake-up, and once after every (re)connection because some may have been

@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use super::dial::{Connection, Dialer, check_reply};
 use super::durable_batcher::DurableBatcher;
 use super::errors::RedisErrorKind;
+use super::replicas::ReplicaStatus;
 use super::settings::{Address, Durability};
 use super::{BorrowedCall, SERVER_CHANGED_ERROR, WaitFor, identity};
 
@@ -45,6 +46,7 @@ pub struct ServerContext {
     pub server_id: Mutex<String>,
     /// Whether the server was last identified by a marker script. If so, the operator has already been warned.
     pub uses_marker: AtomicBool,
+    pub replicas: ReplicaStatus,
 }
 
 #[derive(Clone)]
@@ -267,6 +269,7 @@ impl RedisNode {
         }
         let connection = match call.wait_for {
             WaitFor::Executed => &self.plain_connection,
+            WaitFor::Durable if self.server.replicas.are_lacking() => return Err(RedisErrorKind::LacksReplicas),
             WaitFor::Durable => match self.durability_method(deadline).await? {
                 DurabilityMethod::Implicit => &self.durable_connection,
                 method @ (DurabilityMethod::Replicas(_) | DurabilityMethod::Disk) => {

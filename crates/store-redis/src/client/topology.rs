@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::dial::Dialer;
 use super::errors::{RecoveryAction, RedisErrorKind};
 use super::node::{RedisNode, ServerContext};
+use super::replicas::ReplicaStatus;
 use super::settings::{Address, RedisClientSettings, Topology};
 use super::slot::{SLOT_COUNT, key_slot};
 
@@ -99,6 +100,7 @@ impl ServerMap {
             generation: self.generation.clone(),
             server_id: std::sync::Mutex::default(),
             uses_marker: false.into(),
+            replicas: ReplicaStatus::default(),
         }))
     }
 

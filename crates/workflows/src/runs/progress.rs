@@ -194,7 +194,7 @@ impl ProgressReader {
     pub(crate) async fn notification_exists(&self, owner: &Owner, id: NotificationId) -> Result<bool> {
         let deliveries = &self.deliveries;
         if deliveries.read(owner, id).await?.is_some() {
-            deliveries.wait_until_durable().await?;
+            deliveries.wait_until_durable_for(&[id.0]).await?;
             return Ok(true);
         }
         Ok(deliveries.get_tombstone(id).await?.is_some())

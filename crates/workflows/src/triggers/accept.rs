@@ -237,7 +237,7 @@ impl Triggers {
     ) -> Result<Option<TriggerOutcome>> {
         let id = arrival.id;
         let Some(stored) = self.trigger_records.load_trigger(&caller.owner(), id).await? else { return Ok(None) };
-        self.deliveries.wait_until_durable().await?;
+        self.deliveries.wait_until_durable_for(&[id.0]).await?;
         let is_same_request = stored.content.target == arrival.target.path()
             && stored.content.fingerprint.request_hash == request_fingerprint.request_hash;
         if is_same_request
