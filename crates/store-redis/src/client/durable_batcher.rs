@@ -15,12 +15,15 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::dial::check_reply;
 use super::errors::RedisErrorKind;
 use super::node::{DurabilityMethod, LazyConnection, ServerContext};
+use super::sentinel;
 
 /// Maximum number of calls queued for a batch. Further callers wait to enqueue.
 const QUEUE_CAPACITY: usize = 1_024;
 const MAX_BATCH_SIZE: usize = 128;
 /// A batch's timeout is its durability wait plus this margin.
 const TIMEOUT_MARGIN: Duration = Duration::from_millis(200);
+/// How much longer a batch waits for the [other replicas](super::replicas::ReplicaStatus::expected_count).
+const OTHER_REPLICAS_TIMEOUT: Duration = Duration::from_millis(50);
 /// Expiry of the marker key.
 const MARKER_TTL: Duration = Duration::from_secs(60);
 
@@ -175,15 +178,27 @@ async fn run_batch(
     let mut commands: Vec<Cmd> = batch.iter_mut().filter_map(|request| request.command.take()).collect();
     commands.push(marker_command(&server.prefix, &hash_tag));
     commands.push(wait_command(method, wait_timeout));
+    let expected_count = match method {
+        DurabilityMethod::Replicas(required) => {
+            Some(server.replicas.expected_count()).filter(|count| *count > required)
+        }
+        DurabilityMethod::Implicit | DurabilityMethod::Disk => None,
+    };
+    commands
+        .extend(expected_count.map(|count| wait_command(DurabilityMethod::Replicas(count), OTHER_REPLICAS_TIMEOUT)));
     let replies = connections[connection_index].query_pipeline(&server, commands, deadline).await;
     match replies {
         Err(error) => batch.into_iter().for_each(|request| send_reply(request, Err(error.clone()))),
         Ok(mut replies) => {
-            let durability_result = check_durable(replies.pop(), replies.pop(), method);
+            let second_wait = expected_count.and_then(|count| Some((count, replies.pop()?)));
+            let mut durability_result = check_durable(replies.pop(), replies.pop(), method);
             if let (DurabilityMethod::Replicas(_), Ok(()) | Err(RedisErrorKind::NotDurable)) =
                 (method, &durability_result)
             {
                 server.replicas.record_wait(started_at, durability_result.is_ok());
+            }
+            if let (Some((expected_count, reply)), Ok(())) = (second_wait, &durability_result) {
+                durability_result = check_no_failover(&server, expected_count, reply).await;
             }
             let mut command_replies = replies.into_iter();
             for (request, has_command) in batch.into_iter().zip(has_commands) {
@@ -197,6 +212,22 @@ async fn run_batch(
         }
     }
     connection_index
+}
+
+/// Fails if a replica lacks the batch and may be the next primary.
+async fn check_no_failover(
+    server: &ServerContext,
+    expected_count: u8,
+    wait_reply: Value,
+) -> Result<(), RedisErrorKind> {
+    let Value::Int(ack_count) = check_reply(wait_reply)? else { return Err(RedisErrorKind::NotDurable) };
+    if ack_count < expected_count.into() {
+        if sentinel::is_being_replaced(server).await {
+            return Err(RedisErrorKind::NotPrimary);
+        }
+        server.replicas.set_expected_count(ack_count.try_into().unwrap_or(0));
+    }
+    Ok(())
 }
 
 fn send_reply(request: DurableRequest, result: Result<Value, RedisErrorKind>) {

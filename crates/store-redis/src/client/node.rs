@@ -12,7 +12,7 @@ use super::dial::{Connection, Dialer, check_reply};
 use super::durable_batcher::DurableBatcher;
 use super::errors::RedisErrorKind;
 use super::replicas::ReplicaStatus;
-use super::settings::{Address, Durability};
+use super::settings::{Address, Durability, Topology};
 use super::{BorrowedCall, SERVER_CHANGED_ERROR, WaitFor, identity};
 
 /// Timeout for connecting, including authentication and the role check. Short enough to leave the call time to run.
@@ -36,8 +36,7 @@ pub struct ServerContext {
     pub address: Address,
     pub dialer: Arc<Dialer>,
     pub durability: Durability,
-    /// Whether the server must confirm that it is a primary. A demoted one keeps its connections open.
-    pub verify_primary: bool,
+    pub topology: Topology,
     /// Prefix of Belfry's keys.
     pub prefix: String,
     /// Incremented when this server is found to have restarted.
@@ -142,8 +141,8 @@ impl ServerContext {
 
     async fn connect(&self, deadline: Instant) -> Result<OpenConnection, RedisErrorKind> {
         let connection = self.dialer.connect(&self.address, deadline).await?;
-        if self.verify_primary {
-            confirm_primary(&connection, deadline).await?;
+        if matches!(self.topology, Topology::Sentinel { .. }) {
+            self.confirm_primary(&connection, deadline).await?;
         }
         self.detect_restart(&connection, deadline).await?;
         let method = match self.durability {
@@ -195,16 +194,19 @@ impl ServerContext {
         self.generation.fetch_add(1, Ordering::SeqCst);
         Err(RedisErrorKind::Script(SERVER_CHANGED_ERROR.into()))
     }
-}
 
-/// Checks that the server is a primary.
-///
-/// # Errors
-/// [`RedisErrorKind::NotPrimary`], or the server's error.
-async fn confirm_primary(connection: &Connection, deadline: Instant) -> Result<(), RedisErrorKind> {
-    match connection.query(&redis::cmd("ROLE"), deadline).await? {
-        Value::Array(items) if items.first() == Some(&Value::BulkString(b"master".to_vec())) => Ok(()),
-        _ => Err(RedisErrorKind::NotPrimary),
+    /// Checks that the server is a primary. A demoted one keeps its connections open.
+    async fn confirm_primary(&self, connection: &Connection, deadline: Instant) -> Result<(), RedisErrorKind> {
+        let reply = connection.query(&redis::cmd("ROLE"), deadline).await?;
+        match reply.as_sequence() {
+            Some([Value::BulkString(role), details @ ..]) if role == b"master" => {
+                if let [Value::Int(offset), replicas] = details {
+                    self.replicas.observe_role(*offset, replicas);
+                }
+                Ok(())
+            }
+            _ => Err(RedisErrorKind::NotPrimary),
+        }
     }
 }
 
@@ -423,7 +425,7 @@ impl RedisNode {
     /// [`RedisErrorKind::NotPrimary`], or the server did not reply.
     pub async fn check_still_primary(&self, deadline: Instant) -> Result<(), RedisErrorKind> {
         let open_connection = self.plain_connection.get_or_connect(&self.server, deadline).await?;
-        let role_check = confirm_primary(&open_connection.connection, deadline).await;
+        let role_check = self.server.confirm_primary(&open_connection.connection, deadline).await;
         if role_check.is_err() {
             self.disconnect();
         }

@@ -3,6 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use redis::Value;
 use tokio::time::Instant;
 
 /// Once every wait has failed for this long, durable calls are refused without being run.
@@ -17,6 +18,10 @@ pub struct ReplicaStatus(Mutex<State>);
 struct State {
     /// From the start of the first failed wait since the last success, to the end of the latest one.
     failing: Option<(Instant, Instant)>,
+    /// Under Sentinel, how many replicas keep up with the primary.
+    expected_count: u8,
+    /// The primary's replication offset in its last reply to `ROLE`.
+    last_offset: i64,
 }
 
 impl ReplicaStatus {
@@ -27,6 +32,27 @@ impl ReplicaStatus {
     pub fn record_wait(&self, started_at: Instant, has_succeeded: bool) {
         let failing = &mut self.lock().failing;
         *failing = (!has_succeeded).then(|| (failing.map_or(started_at, |(since, _)| since), Instant::now()));
+    }
+
+    /// A sentinel may promote any replica, even while the primary and the others are healthy. So a write that fewer than
+    /// this many have confirmed is acknowledged only if no failover has begun.
+    pub fn expected_count(&self) -> u8 {
+        self.lock().expected_count
+    }
+
+    pub fn set_expected_count(&self, count: u8) {
+        self.lock().expected_count = count;
+    }
+
+    /// Expects the replicas in a primary's reply to `ROLE` that have everything from before the previous reply. It
+    /// never expects fewer, because a replica that has left may be the one that is being promoted.
+    pub fn observe_role(&self, offset: i64, replicas: &Value) {
+        let replicas: Vec<Vec<String>> = redis::from_redis_value_ref(replicas).unwrap_or_default();
+        let mut state = self.lock();
+        let last_offset = std::mem::replace(&mut state.last_offset, offset);
+        let offsets = replicas.iter().filter_map(|fields| fields.get(2)?.parse::<i64>().ok());
+        let count = offsets.filter(|offset| *offset >= last_offset).count();
+        state.expected_count = state.expected_count.max(count.try_into().unwrap_or(u8::MAX));
     }
 
     /// Whether the primary has too few replicas for the configured durability.

@@ -8,8 +8,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::Instant;
 
+use super::dial::Dialer;
 use super::errors::RedisErrorKind;
-use super::settings::Address;
+use super::node::ServerContext;
+use super::settings::{Address, Topology};
 use super::topology::{Primaries, ServerMap};
 
 /// Timeout for querying one sentinel.
@@ -22,6 +24,8 @@ struct SentinelAnswer {
     epoch: u64,
     /// Whether this sentinel is leading a failover. Until that ends, it reports the new epoch with the old address.
     is_leading_failover: bool,
+    /// Whether it has won the election for that failover, and so may have promoted a replica.
+    is_promoting: bool,
     address: Address,
 }
 
@@ -31,6 +35,7 @@ impl SentinelAnswer {
         Some(Self {
             epoch: fields.get("config-epoch")?.parse().ok()?,
             is_leading_failover: fields.get("flags").is_some_and(|flags| flags.contains("failover_in_progress")),
+            is_promoting: fields.get("failover-state").is_some_and(|state| state != "wait_start"),
             address: Address { host: fields.get("ip")?.clone(), port: fields.get("port")?.parse().ok()? },
         })
     }
@@ -52,10 +57,7 @@ pub async fn discover(
     primary_name: &str,
     deadline: Instant,
 ) -> Result<(), RedisErrorKind> {
-    let query_deadline = deadline.min(Instant::now() + QUERY_TIMEOUT);
-    let replies =
-        join_all(sentinels.iter().map(|sentinel| query_sentinel(servers, sentinel, primary_name, query_deadline)))
-            .await;
+    let replies = query_all(servers.dialer(), sentinels, primary_name, deadline).await;
     let mut answers = Vec::new();
     let mut error = RedisErrorKind::NoServer;
     for reply in replies {
@@ -71,9 +73,14 @@ pub async fn discover(
             Err(_) => {}
         }
     }
+    let failing_over =
+        Vec::from_iter(answers.iter().filter(|answer| answer.is_promoting).map(|answer| answer.address.clone()));
     let Some(address) = choose_primary(answers) else { return Err(error) };
     match servers.snapshot().nodes.first() {
         Some(node) if node.server.address == address => {
+            if failing_over.contains(&address) {
+                node.server.replicas.set_expected_count(u8::MAX);
+            }
             // A demoted primary keeps its connections open, so only a role check reveals the demotion.
             node.check_still_primary(deadline.min(Instant::now() + ROLE_CHECK_TIMEOUT)).await
         }
@@ -84,17 +91,36 @@ pub async fn discover(
     }
 }
 
+/// Whether a sentinel has replaced the server, or is doing so.
+pub async fn is_being_replaced(server: &ServerContext) -> bool {
+    let Topology::Sentinel { sentinels, primary_name } = &server.topology else { return false };
+    let replies = query_all(&server.dialer, sentinels, primary_name, Instant::now() + QUERY_TIMEOUT).await;
+    let answers = Vec::from_iter(replies.into_iter().flatten());
+    answers.iter().any(|answer| answer.is_promoting && answer.address == server.address)
+        || choose_primary(answers).is_some_and(|address| address != server.address)
+}
+
+async fn query_all(
+    dialer: &Dialer,
+    sentinels: &[Address],
+    primary_name: &str,
+    deadline: Instant,
+) -> Vec<Result<SentinelAnswer, RedisErrorKind>> {
+    let deadline = deadline.min(Instant::now() + QUERY_TIMEOUT);
+    join_all(sentinels.iter().map(|sentinel| query_sentinel(dialer, sentinel, primary_name, deadline))).await
+}
+
 async fn query_sentinel(
-    servers: &ServerMap,
+    dialer: &Dialer,
     sentinel: &Address,
     primary_name: &str,
     deadline: Instant,
 ) -> Result<SentinelAnswer, RedisErrorKind> {
     let command = redis::cmd("SENTINEL").arg("MASTER").arg(primary_name).to_owned();
-    let connection = servers.dialer().connect_sentinel(sentinel, false, deadline).await?;
+    let connection = dialer.connect_sentinel(sentinel, false, deadline).await?;
     let reply = match connection.query(&command, deadline).await {
         Err(RedisErrorKind::NotAuthenticated) => {
-            servers.dialer().connect_sentinel(sentinel, true, deadline).await?.query(&command, deadline).await?
+            dialer.connect_sentinel(sentinel, true, deadline).await?.query(&command, deadline).await?
         }
         other => other?,
     };

@@ -95,7 +95,7 @@ impl ServerMap {
             address,
             dialer: self.dialer.clone(),
             durability: self.settings.durability,
-            verify_primary: matches!(self.settings.target.topology, Topology::Sentinel { .. }),
+            topology: self.settings.target.topology.clone(),
             prefix: self.settings.prefix.clone(),
             generation: self.generation.clone(),
             server_id: std::sync::Mutex::default(),
