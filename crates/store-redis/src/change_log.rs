@@ -19,6 +19,12 @@ impl RedisStore {
         if self.logs_changes() { format!("{operation} {}", change.to_json()) } else { operation.to_owned() }
     }
 
+    /// What a read waits for if its result goes to Postgres. With replicas, a write that none of them has was refused to
+    /// its caller. If Postgres had it, a failover would look like a loss.
+    pub(super) fn wait_before_copy(&self) -> WaitFor {
+        if self.client.waits_for_replicas() { WaitFor::Durable } else { WaitFor::Executed }
+    }
+
     pub(super) async fn run_change_log_op(
         &self,
         partition: u16,

@@ -114,7 +114,8 @@ impl LiveRecordStore for RedisStore {
     }
 
     async fn pending_changes(&self, partition: u16) -> Result<Vec<ChangeEntry>> {
-        let reply = self.run_change_log_op(partition, "pending", CHANGE_PAGE_SIZE.into(), WaitFor::Executed).await?;
+        let reply =
+            self.run_change_log_op(partition, "pending", CHANGE_PAGE_SIZE.into(), self.wait_before_copy()).await?;
         let parse_entry = |[version, previous_version, body]: [Value; 3]| {
             Ok(ChangeEntry {
                 position: ChangePosition { version: replies::parse_i64(&version)?, partition },

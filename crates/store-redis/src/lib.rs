@@ -24,6 +24,7 @@ mod deliveries;
 mod digests;
 mod documents;
 mod due;
+mod era;
 mod health;
 mod history;
 mod hold;

@@ -13,10 +13,10 @@ use redis::Value;
 
 use crate::client::{RedisErrorKind, ScriptCall, WaitFor};
 use crate::codec::{self, Result, corrupt};
-use crate::recent_writes::RETENTION_MS;
+use crate::era::{Fork, era_start};
 use crate::replies;
 use crate::shard::UNVERIFIED_ERA_SUFFIX;
-use crate::store::{RedisStore, ShardWatermark, decimal_arg};
+use crate::store::{POSITIONS_PER_MS, RedisStore, ShardWatermark, decimal_arg};
 
 /// Prefix of the error a script returns when the shard is behind what this node has seen.
 const ROLLBACK_ERROR_PREFIX: &str = "BELFRYPAST";
@@ -34,6 +34,8 @@ pub(super) struct ShardInspection {
     /// The server's id recorded at the shard's last check (empty if there was none), and the current one.
     previous_run_id: String,
     run_id: String,
+    /// A time at or before the shard's last write.
+    written_at: UnixMs,
 }
 
 impl ShardInspection {
@@ -42,6 +44,13 @@ impl ShardInspection {
     fn has_server_changed(&self) -> bool {
         !self.previous_run_id.is_empty() && self.previous_run_id != self.run_id
     }
+
+    /// Returns where the server's history left the one that a node knows as `known_era`. If another node has begun an
+    /// era since, the shard's latest writes say nothing, because they may be callers' repeats of the lost ones.
+    fn fork_from(&self, known_era: &str) -> Fork {
+        let recorded = Fork::of_era(&self.era).filter(|_| era_start(&self.era) > era_start(known_era));
+        recorded.unwrap_or(Fork { at: self.written_at, sequence: self.sequence })
+    }
 }
 
 /// Whether a call was rejected because the server has rolled back.
@@ -49,32 +58,21 @@ pub(super) fn is_rollback_error(error: &RedisErrorKind) -> bool {
     matches!(error, RedisErrorKind::Script(text) if text.starts_with(ROLLBACK_ERROR_PREFIX))
 }
 
-/// Returns when an era began, which is the first part of its name.
-pub(super) fn era_start(era: &str) -> Option<UnixMs> {
-    era.split_once('-')?.0.parse().ok().map(UnixMs)
-}
-
-/// Describes a shard's data loss in one human-readable line. The time range runs from the newest write known to have
-/// survived until now. `current_sequence` is the shard's current sequence number and `seen_sequence` the highest seen
-/// before.
-fn describe_loss(
-    shard: u16,
-    (since, until): (UnixMs, UnixMs),
-    (current_sequence, seen_sequence): (u64, u64),
-    lost_count: usize,
-) -> String {
+/// Describes a shard's data loss in one human-readable line. `acknowledged` is the highest sequence number that this
+/// node has relied on.
+fn describe_loss(shard: u16, fork: Fork, until: UnixMs, acknowledged: u64, lost_count: usize) -> String {
     let until = codec::format_time(until);
     let lost_summary = format!("lost notifications accepted by this node: {lost_count}");
-    // A shard whose sequence has restarted has lost everything, however old.
-    if current_sequence * 100 < seen_sequence {
+    if fork.at.0 == 0 && fork.sequence * 100 < acknowledged {
         return format!(
             "shard {shard}: found empty at {until}: all of its data is lost, regardless of age; {lost_summary}"
         );
     }
-    let since = codec::format_time(since);
-    let missing_count = seen_sequence.saturating_sub(current_sequence);
+    let since = if fork.at.0 == 0 { "an unknown time".to_owned() } else { codec::format_time(fork.at) };
+    let missing_count = acknowledged.saturating_sub(fork.sequence);
     format!(
-        "shard {shard}: possibly lost from {since} to {until}: {missing_count} of its {seen_sequence} writes; {lost_summary}"
+        "shard {shard}: possibly lost from {since} to {until}: {missing_count} of its {acknowledged} writes, which may \
+         include opt-outs; {lost_summary}"
     )
 }
 
@@ -107,10 +105,7 @@ impl RedisStore {
             return Ok(());
         }
         let now = self.clock.now();
-        let snapshot = shard_state.recent_writes.snapshot(now);
-        let accepts = snapshot.accepts.clone();
-        let lost_accepts = self.replay_recent_writes(shard, snapshot).await?;
-        let newest_surviving_at = accepts.iter().rfind(|accept| !lost_accepts.contains(accept)).map(|(at, _)| *at);
+        let lost_accepts = self.replay_recent_writes(shard, shard_state.recent_writes.snapshot(now)).await?;
         let lost_ids = Vec::from_iter(lost_accepts.iter().map(|(_, id)| *id));
         shard_state.recent_writes.forget_accepts(&lost_ids);
         // A copy starts a new era to make a node that it could not see read the markers.
@@ -124,29 +119,31 @@ impl RedisStore {
             let args = vec![b"put".to_vec(), crate::store::signed_arg(held_at.0)];
             self.run_recovery_script(shard, &self.scripts.hold, Vec::new(), args).await?;
         }
-        let loss_start = newest_surviving_at.unwrap_or(UnixMs(now.0 - RETENTION_MS));
-        let loss_report = describe_loss(shard, (loss_start, now), (inspection.sequence, seen_sequence), lost_ids.len());
+        let known_era = known_era.as_deref().map(|known_era| known_era.trim_end_matches(UNVERIFIED_ERA_SUFFIX));
+        let mut fork = inspection.fork_from(known_era.unwrap_or_default());
+        fork.at = lost_accepts.iter().fold(fork.at, |since, (accepted_at, _)| since.min(*accepted_at));
+        // With replicas, no caller has relied on the other writes, and this node has just replayed its own.
+        let acknowledged =
+            if self.client.waits_for_replicas() { shard_state.durable_sequence() } else { seen_sequence };
+        if inspection.sequence * 100 < acknowledged {
+            // A shard whose sequence has restarted has lost everything, however old.
+            fork.at = UnixMs(0);
+        }
+        let missing_writes = acknowledged.saturating_sub(fork.sequence);
+        let loss_report = (missing_writes > 0 || !lost_ids.is_empty())
+            .then(|| describe_loss(shard, fork, now, acknowledged, lost_ids.len()));
         // The first node to detect the rollback starts a new era, which makes all other nodes run recovery.
-        let has_rolled_back = inspection.sequence < seen_sequence;
-        let is_same_era =
-            known_era.is_some_and(|known_era| known_era.trim_end_matches(UNVERIFIED_ERA_SUFFIX) == inspection.era);
-        let starts_new_era = inspection.has_server_changed() || (has_rolled_back && is_same_era);
-        let missing_write_count = seen_sequence.saturating_sub(inspection.sequence);
-        // A change of server without data loss is not reported.
-        let should_report = has_rolled_back || !lost_ids.is_empty();
-        self.enter_era(
-            shard,
-            inspection,
-            starts_new_era,
-            (seen_sequence, if should_report { &loss_report } else { "" }),
-        )
-        .await?;
-        if should_report {
+        let is_first_to_detect = inspection.sequence < seen_sequence && known_era == Some(&inspection.era);
+        let starts_new_era = inspection.has_server_changed() || is_first_to_detect;
+        self.enter_era(shard, inspection, starts_new_era, (seen_sequence, loss_report.as_deref().unwrap_or_default()))
+            .await?;
+        shard_state.forget_durable_after(fork.sequence);
+        if loss_report.is_some() {
             self.health_listener.report(StoreHealthEvent::WritesLost {
                 shard,
-                since: loss_start,
+                since: fork.at,
                 until: now,
-                missing_writes: missing_write_count,
+                missing_writes,
                 lost_notifications: lost_ids,
             });
         }
@@ -165,7 +162,8 @@ impl RedisStore {
         (seen_sequence, loss_report): (u64, &str),
     ) -> Result<()> {
         let shard_state = &self.shards[usize::from(shard)];
-        let new_era = if starts_new_era { format!("{}-{seen_sequence}", self.clock.now().0) } else { String::new() };
+        let new_era =
+            if starts_new_era { format!("{}-{}", self.clock.now().0, inspection.written_at.0) } else { String::new() };
         let quiet_ms = decimal_arg(u64::try_from(RECOVERY_QUIET_PERIOD.as_millis()).unwrap_or(u64::MAX));
         let is_other_era = shard_state
             .era()
@@ -237,7 +235,7 @@ impl RedisStore {
     /// Reads a shard's sequence number, era, past losses and server run ids.
     pub(super) async fn inspect_shard(&self, shard: u16) -> Result<ShardInspection> {
         let reply = self.run_recovery_script(shard, &self.scripts.inspect_shard, Vec::new(), Vec::new()).await?;
-        let [sequence, era, losses, previous_run_id, run_id] =
+        let [sequence, era, losses, previous_run_id, run_id, position, mirror_clock] =
             reply.try_into().map_err(|_| corrupt("a script reply"))?;
         let (previous_run_id, mut run_id) = (replies::into_string(previous_run_id)?, replies::into_string(run_id)?);
         if run_id.is_empty() {
@@ -245,7 +243,9 @@ impl RedisStore {
             // when the script ran.
             run_id = self.client.identify_server(&self.key_names.sequence(shard), &previous_run_id).await?;
         }
+        let accepted_at = replies::parse_i64(&position)? / POSITIONS_PER_MS.cast_signed();
         Ok(ShardInspection {
+            written_at: UnixMs(accepted_at.max(replies::parse_i64(&mirror_clock)? / 1_000)),
             sequence: u64::try_from(replies::parse_i64(&sequence)?).unwrap_or(0),
             era: replies::into_string(era)?,
             losses: replies::into_list(losses)?.into_iter().map(replies::into_string).collect::<Result<_>>()?,

@@ -90,6 +90,8 @@ pub const UNVERIFIED_ERA_SUFFIX: &str = "!";
 pub struct Shard {
     /// The highest sequence number seen in any reply.
     sequence: AtomicU64,
+    /// The highest sequence number in the reply to a durable call.
+    durable_sequence: AtomicU64,
     /// The shard's last known era (an id that changes with each failover recovery); `None` before its first use.
     era: Mutex<Option<Arc<str>>>,
     /// Generation of the server topology that the shard was last queried on.
@@ -198,6 +200,20 @@ impl Shard {
 
     pub fn observe_sequence(&self, sequence: u64) {
         self.sequence.fetch_max(sequence, Ordering::SeqCst);
+    }
+
+    pub fn observe_durable_sequence(&self, sequence: u64) {
+        self.durable_sequence.fetch_max(sequence, Ordering::SeqCst);
+    }
+
+    #[must_use]
+    pub fn durable_sequence(&self) -> u64 {
+        self.durable_sequence.load(Ordering::SeqCst)
+    }
+
+    /// Forgets the durable writes after `sequence`, so that their loss is reported only once.
+    pub fn forget_durable_after(&self, sequence: u64) {
+        self.durable_sequence.fetch_min(sequence, Ordering::SeqCst);
     }
 
     /// Invalidates the cached due times, because work may have become due in any lane.

@@ -101,7 +101,7 @@ impl RedisStore {
                 if reply.as_ref().is_err_and(is_rollback_error) {
                     return Box::pin(self.recover_and_resend(script, batch, wait_for)).await;
                 }
-                self.read_shard_reply(batch.shard, reply)
+                self.read_shard_reply(batch.shard, wait_for, reply)
             });
         }
         join_all(results).await
@@ -110,7 +110,7 @@ impl RedisStore {
     async fn recover_and_resend(&self, script: &Script, batch: &ShardBatch, wait_for: WaitFor) -> Result<Vec<Value>> {
         let generation = self.recover_after_rollback(batch.shard).await?;
         let mut replies = self.send_batches(script, std::slice::from_ref(batch), wait_for, generation).await;
-        self.read_shard_reply(batch.shard, replies.remove(0))
+        self.read_shard_reply(batch.shard, wait_for, replies.remove(0))
     }
 
     /// Makes one call, and returns one reply per batch.

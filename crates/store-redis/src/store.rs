@@ -39,6 +39,9 @@ pub(super) const LAYOUT_VERSION: u64 = 2;
 pub(super) const LAYOUT_WITH_MARKERS: u64 = 3;
 pub(super) const SUPPORTED_LAYOUTS: [u64; 2] = [LAYOUT_VERSION, LAYOUT_WITH_MARKERS];
 
+/// A position is a time in milliseconds, multiplied by this.
+pub(super) const POSITIONS_PER_MS: u64 = 1 << 11;
+
 /// Maximum number of unreadable deliveries that this node reports. Further reports would add nothing for an operator.
 const MAX_UNREADABLE_REPORTS: usize = 256;
 
@@ -323,7 +326,7 @@ impl RedisStore {
             call.args[1] = watermark.era.as_bytes().to_vec();
             reply = self.client.try_run(&call.borrowed()).await;
         }
-        self.read_shard_reply(request.shard, reply)
+        self.read_shard_reply(request.shard, request.wait_for, reply)
     }
 
     /// Makes the shard's watermark ready for a call on the servers of `generation`.
@@ -352,6 +355,7 @@ impl RedisStore {
     pub(super) fn read_shard_reply(
         &self,
         shard: u16,
+        wait_for: WaitFor,
         reply: std::result::Result<Value, RedisErrorKind>,
     ) -> Result<Vec<Value>> {
         let reply = reply.map_err(|error| self.client.to_store_error(&self.key_names.sequence(shard), &error))?;
@@ -359,8 +363,11 @@ impl RedisStore {
         if reply.is_empty() {
             return Err(corrupt("a script reply"));
         }
-        self.shards[usize::from(shard)]
-            .observe_sequence(u64::try_from(replies::parse_i64(&reply.remove(0))?).unwrap_or(0));
+        let sequence = u64::try_from(replies::parse_i64(&reply.remove(0))?).unwrap_or(0);
+        self.shards[usize::from(shard)].observe_sequence(sequence);
+        if wait_for == WaitFor::Durable {
+            self.shards[usize::from(shard)].observe_durable_sequence(sequence);
+        }
         Ok(reply)
     }
 
@@ -439,7 +446,6 @@ impl RedisStore {
     /// Allocates `count` positions newer than any this node knows, and returns the first. Positions derive from the
     /// clock so that nodes agree on the order, but never decrease when the clock steps back.
     pub(super) fn allocate_positions(&self, count: u64) -> u64 {
-        const POSITIONS_PER_MS: u64 = 1 << 11;
         let clock_position = u64::try_from(self.clock.now().0).unwrap_or(0) * POSITIONS_PER_MS;
         let advance = |newest: u64| Some(newest.max(clock_position) + count);
         let previous_newest =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use belfry_core::history_status::CHANGES_LOST_MESSAGE;
+use belfry_core::history_status::{CHANGES_LOST_MESSAGE, RedisLoss};
 use belfry_core::observe::flows::FlowEvent;
 use belfry_core::observe::incidents::{Incident, IncidentKind};
 use belfry_core::observe::log_throttle::LogThrottle;
@@ -32,6 +32,8 @@ use crate::misses::{describe_miss, describe_rate};
 const LOG_TARGET: &str = "belfry::watch";
 /// An event that recurs within this time belongs to the same incident.
 const INCIDENT_WINDOW: Duration = Duration::from_secs(15 * 60);
+/// While two primaries share one history database, each side finds itself behind at least this often.
+const MAX_GAP_IN_LOSS: Duration = Duration::from_secs(30);
 const SECONDS_PER_DAY: u64 = 24 * 3_600;
 const CERTIFICATE_WARNING_DAYS: u64 = 14;
 const REDRIVE_HINT: &str = "Any that have already failed are dead letters: once the cause is fixed, send them with \
@@ -47,6 +49,25 @@ struct ObservedEvents {
     /// Maps (kind, subject) to the (time, summary) of the latest such event.
     latest_events: BTreeMap<(IncidentKind, String), (MonotonicTime, String)>,
     certificate_expiries: BTreeMap<String, UnixMs>,
+    last_loss: Option<TrackedLoss>,
+}
+
+/// One incident, however many shards have lost writes and however often that is detected.
+#[derive(Clone)]
+struct TrackedLoss {
+    period: RedisLoss,
+    subject: String,
+}
+
+impl TrackedLoss {
+    fn describe(&self) -> String {
+        format!(
+            "The store has lost acknowledged writes from about {} until {}. Messages, cancellations and opt-outs from \
+             that period may be gone, so repeat those requests. See docs/restore.md#redis-went-back.",
+            self.period.describe_start(),
+            self.period.until.to_rfc3339()
+        )
+    }
 }
 
 impl IncidentTracker {
@@ -59,10 +80,24 @@ impl IncidentTracker {
         self.lock().certificate_expiries.clear();
     }
 
+    fn track_loss(&self, period: RedisLoss) -> TrackedLoss {
+        let last_loss = &mut self.lock().last_loss;
+        let loss = match last_loss.take().filter(|last| period.until.since(last.period.until) < INCIDENT_WINDOW) {
+            Some(TrackedLoss { period: last, subject }) if period.since <= last.until.plus(MAX_GAP_IN_LOSS) => {
+                let period = RedisLoss { since: period.since.min(last.since), until: period.until.max(last.until) };
+                TrackedLoss { period, subject }
+            }
+            // A later loss needs an alert of its own, since it has another period to repeat.
+            Some(_) => TrackedLoss { period, subject: period.until.to_rfc3339() },
+            None => TrackedLoss { period, subject: String::new() },
+        };
+        last_loss.insert(loss).clone()
+    }
+
     #[expect(clippy::too_many_lines, reason = "a flat table with one arm per event")]
     pub fn observe(&self, event: &TelemetryEvent, clock: &dyn Clock) {
         let flow;
-        let loss_time;
+        let loss;
         let (kind, subject, summary) = match event {
             TelemetryEvent::StoreUnavailable { error, .. } => {
                 let Some(key) = error.missing_key() else { return };
@@ -72,13 +107,13 @@ impl IncidentTracker {
                 );
                 (IncidentKind::EncryptionKeyMissing, "", summary)
             }
-            TelemetryEvent::Store(StoreHealthEvent::WritesLost { .. }) => {
-                (IncidentKind::StoreLostWrites, "", "The store has lost acknowledged writes.".to_owned())
+            &TelemetryEvent::Store(StoreHealthEvent::WritesLost { since, until, .. }) => {
+                loss = self.track_loss(RedisLoss { since, until });
+                (IncidentKind::StoreLostWrites, loss.subject.as_str(), loss.describe())
             }
-            TelemetryEvent::Maintenance(MaintenanceEvent::History(HistoryEvent::RedisBehind(loss))) => {
-                // Each loss needs an alert of its own, since it has another period to repeat.
-                loss_time = loss.until.to_rfc3339();
-                (IncidentKind::StoreLostWrites, loss_time.as_str(), loss.describe())
+            TelemetryEvent::Maintenance(MaintenanceEvent::History(HistoryEvent::RedisBehind(period))) => {
+                loss = self.track_loss(*period);
+                (IncidentKind::StoreLostWrites, loss.subject.as_str(), loss.period.describe())
             }
             TelemetryEvent::Maintenance(MaintenanceEvent::History(HistoryEvent::ChangesLost)) => {
                 (IncidentKind::StoreLostWrites, "", CHANGES_LOST_MESSAGE.to_owned())

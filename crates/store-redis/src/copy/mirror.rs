@@ -15,7 +15,7 @@ use super::families::{FAMILIES, Family, Place};
 use super::keyspace::Slot;
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::Result;
-use crate::recovery::era_start;
+use crate::era::era_start;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg, signed_arg};
 
@@ -248,7 +248,11 @@ impl MirrorPartition<'_> {
         let script =
             if operation == "restore" { &self.store.scripts.mirror_restore } else { &self.store.scripts.mirror };
         // Whatever else Redis loses, it also loses the state that says it has it.
-        let wait_for = if operation == "request_fill" { WaitFor::Durable } else { WaitFor::Executed };
+        let wait_for = match operation {
+            "request_fill" => WaitFor::Durable,
+            "read" | "record_loss" => self.store.wait_before_copy(),
+            _ => WaitFor::Executed,
+        };
         let keys = vec![self.slot.key("tp:", b"")];
         self.store.client.run(ScriptCall { script, keys, args, wait_for, generation: None }).await
     }
