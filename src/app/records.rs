@@ -53,7 +53,7 @@ impl RecordStore for RecordsInHistory {
         retry_at: UnixMs,
     ) -> Result<DueRecords> {
         self.live.ensure_clock_in_sync()?;
-        if self.live.loss_gate.must_postpone_work() {
+        if !self.live.may_take_work() {
             return Ok(DueRecords::default());
         }
         self.history.guard(self.records.take_due_records(requests, now, retry_at)).await
@@ -64,7 +64,7 @@ impl RecordStore for RecordsInHistory {
     }
 
     fn can_lease_at_creation(&self) -> bool {
-        self.live.ensure_clock_in_sync().is_ok() && !self.live.loss_gate.must_postpone_work()
+        self.live.ensure_clock_in_sync().is_ok() && self.live.may_take_work()
     }
 
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>> {

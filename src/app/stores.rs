@@ -315,6 +315,12 @@ impl Stores {
         store.ensure_clock_in_sync()
     }
 
+    /// Whether this node may take work whose state is in Postgres. That work reads Redis, which must be current.
+    pub(super) fn may_take_work(&self) -> bool {
+        let is_cut_off = matches!(&self.backend, StoreBackend::Redis(store) if !store.is_writable());
+        !is_cut_off && !self.loss_gate.must_postpone_work()
+    }
+
     /// Returns `None` for a single-node store.
     pub(super) fn announcer(&self) -> Option<Arc<dyn Announcer>> {
         let StoreBackend::Redis(store) = &self.backend else { return None };

@@ -1,8 +1,9 @@
 //! Implements [`DeliveryStore`] for Redis by delegating each operation to its module.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
+use belfry_core::history_status::RedisLoss;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
@@ -14,10 +15,11 @@ use belfry_core::ports::deliveries::{
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 
 use crate::codec::Result;
 use crate::store::RedisStore;
+use crate::tokens::recipient_digest;
 
 #[async_trait]
 impl DeliveryStore for RedisStore {
@@ -108,6 +110,14 @@ impl DeliveryStore for RedisStore {
         let shards = BTreeSet::from_iter(ids.iter().map(|id| self.key_names.shard_of(id)));
         let keys = Vec::from_iter(shards.into_iter().map(|shard| self.key_names.sequence(shard)));
         try_join_all(keys.iter().map(|key| self.client.wait_durable_at(key))).await.map(drop)
+    }
+
+    async fn confirm_profiles(&self, owner: &Owner, recipients: &[&str]) -> Vec<Result<Option<RedisLoss>>> {
+        let shard_of = |recipient: &&str| self.key_names.shard_of_digest(&recipient_digest(owner, recipient));
+        let shards = BTreeSet::from_iter(recipients.iter().map(shard_of));
+        let confirmations = shards.into_iter().map(|shard| async move { (shard, self.confirm_shard(shard).await) });
+        let results = BTreeMap::from_iter(join_all(confirmations).await);
+        recipients.iter().map(|recipient| results[&shard_of(recipient)].clone()).collect()
     }
 
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>> {

@@ -1,14 +1,20 @@
 //! Health checks: whether the store is usable, and what data it has lost.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use belfry_core::history_status::RedisLoss;
 use belfry_core::ports::StoreError;
 
 use crate::client::{ServerMemory, WaitFor};
 use crate::codec::{self, Result, corrupt};
+use crate::era::{Fork, era_start};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg};
+
+/// How long an old primary may go on acknowledging writes after the last that is known to be lost.
+const OLD_PRIMARY_MARGIN: Duration = Duration::from_secs(60);
 
 impl RedisStore {
     /// Checks the servers' configuration and that each shard accepts a write and a claim. Returns a message for each
@@ -73,6 +79,29 @@ impl RedisStore {
         self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed })
             .await
             .map(drop)
+    }
+
+    /// Makes a durable write on the shard. Returns the period in which it may have lost writes that a run has outlived.
+    pub(super) async fn confirm_shard(&self, shard: u16) -> Result<Option<RedisLoss>> {
+        let script = &self.scripts.probe;
+        self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args: Vec::new(), wait_for: WaitFor::Durable })
+            .await?;
+        // One server without history loses a trigger together with its profiles.
+        let has_runs_elsewhere = self.client.is_cluster() || self.has_history.load(Ordering::SeqCst);
+        if self.client.waits_for_replicas() || !has_runs_elsewhere {
+            return Ok(None);
+        }
+        let era = self.shards[usize::from(shard)].era().unwrap_or_default();
+        Ok(Fork::of_era(&era).zip(era_start(&era)).map(|(fork, started_at)| {
+            let last_lost_write = self.loss_gate.last_loss().map_or(started_at, |loss| loss.until.max(started_at));
+            RedisLoss { since: fork.at, until: last_lost_write.plus(OLD_PRIMARY_MARGIN) }
+        }))
+    }
+
+    /// Whether the last check, about a second ago, found that this node can write.
+    #[must_use]
+    pub fn is_writable(&self) -> bool {
+        !self.is_cut_off.load(Ordering::SeqCst)
     }
 
     pub(super) fn lacks_replicas(&self, shard: u16) -> bool {

@@ -102,8 +102,10 @@ async fn monitor_installation(weak_store: Weak<RedisStore>, context: WorkerConte
             return;
         };
         // A failed check is retried in the next round.
-        store.verify_installation().await.ok();
-        store.check_replicas(2 * CHECK_INTERVAL).await.ok();
+        let is_verified = store.verify_installation().await.is_ok();
+        let has_replicas = store.check_replicas(2 * CHECK_INTERVAL).await.is_ok();
+        // In a Cluster, the installation's primary says nothing about the others.
+        store.is_cut_off.store(!(has_replicas && (is_verified || store.client.is_cluster())), Ordering::SeqCst);
         drop(store);
         context.sleep(CHECK_INTERVAL).await;
     }

@@ -134,6 +134,8 @@ pub struct RedisStore {
     /// Whether another installation has been initialized in place of this node's.
     pub(super) installation_replaced: AtomicBool,
     pub(super) is_monitor_stopped: AtomicBool,
+    /// Whether the monitor's last write failed, or no replica confirmed it.
+    pub(super) is_cut_off: AtomicBool,
     /// Whether a history store is in use, so that changes are logged.
     pub(super) has_history: AtomicBool,
     pub loss_gate: Arc<LossGate>,
@@ -230,6 +232,7 @@ impl RedisStore {
             initialized: AtomicBool::new(false),
             installation_replaced: AtomicBool::new(false),
             is_monitor_stopped: AtomicBool::new(false),
+            is_cut_off: AtomicBool::new(false),
             has_history: AtomicBool::new(false),
             stop_reason: OnceLock::new(),
             markers_at_join: OnceLock::new(),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::StoreError;
 use super::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use super::search::{SearchPage, SearchQuery};
-use crate::history_status::HistoryStatus;
+use crate::history_status::{HistoryStatus, RedisLoss};
 use crate::message::attachments::{AttachmentBlob, AttachmentId};
 
 /// Maximum number of items in one store call.
@@ -391,6 +391,16 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// Like [`Self::wait_until_durable`], for the shards that have these ids, so that another's trouble delays nothing.
     async fn wait_until_durable_for(&self, _ids: &[Key]) -> Result<(), StoreError> {
         self.wait_until_durable().await
+    }
+
+    /// Makes a durable write where each recipient's profile is stored, which fails if this node is using a primary that
+    /// is cut off. Returns for each the period, if any, in which an acknowledged profile may have been lost.
+    async fn confirm_profiles(
+        &self,
+        _owner: &Owner,
+        recipients: &[&str],
+    ) -> Vec<Result<Option<RedisLoss>, StoreError>> {
+        vec![self.wait_until_durable().await.map(|()| None); recipients.len()]
     }
 
     /// Returns the record that a delivery belongs to, or `None` if it is absent or another owner's.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use belfry_core::history_status::HistoryStatus;
+use belfry_core::history_status::{HistoryStatus, RedisLoss};
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::caps::CapLimit;
 use belfry_core::ports::changes::{Change, CompletedErasure};
@@ -129,6 +129,10 @@ impl DeliveryStore for CombinedStore {
 
     async fn wait_until_durable_for(&self, ids: &[Key]) -> Result<()> {
         self.live.wait_until_durable_for(ids).await
+    }
+
+    async fn confirm_profiles(&self, owner: &Owner, recipients: &[&str]) -> Vec<Result<Option<RedisLoss>>> {
+        self.live.confirm_profiles(owner, recipients).await
     }
 
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>> {

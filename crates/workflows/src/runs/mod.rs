@@ -13,6 +13,7 @@ mod reach;
 mod reach_check;
 mod recipient_deletion;
 pub(crate) mod record;
+mod refusals;
 pub(crate) mod runner;
 mod selection;
 pub(crate) mod sends;

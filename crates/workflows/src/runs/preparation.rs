@@ -20,9 +20,8 @@ use belfry_templates::RenderErrorKind;
 use serde_json::json;
 
 use super::record::ActiveRun;
-use super::sends::{
-    PendingSend, ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD, Sends, StepRequest, items_json, parse_step_request,
-};
+use super::refusals::{ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD};
+use super::sends::{PendingSend, Sends, StepRequest, items_json, parse_step_request};
 use crate::expected_results::ExpectedResults;
 use crate::triggers::labels::Labels;
 use crate::triggers::people::actors_of;

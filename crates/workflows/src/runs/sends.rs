@@ -4,20 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_accept::channels::{is_missing_provider, unusable_channel_reason};
+use belfry_accept::Intake;
+use belfry_accept::channels::unusable_channel_reason;
 use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_accept::loader::ReferenceLoader;
 use belfry_accept::response::AcceptOutcome;
-use belfry_accept::rollout::should_await_rollout;
 use belfry_accept::stored_recipients::StoredRecipients;
 use belfry_accept::templates::LoadedTemplates;
-use belfry_accept::{Intake, unreadable};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS};
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::records::{Records, Result};
-use belfry_core::store_format::{FormatGate, StoreFormat};
+use belfry_core::store_format::FormatGate;
 use belfry_domain::notification::{Collapse, SkippedChannels};
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
 use belfry_domain::{Lane, NotificationId, UnixMs};
@@ -25,7 +24,6 @@ use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_request::instant::rfc3339;
 use belfry_request::json::{Node, Value, parse};
-use belfry_templates::RenderErrorKind;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use serde_json::json;
@@ -37,14 +35,6 @@ use crate::triggers::attachments::TriggerAttachments;
 use crate::triggers::labels::Labels;
 use crate::triggers::record::{Program, Trigger, TriggerContent};
 
-/// A step whose template keeps timing out is retried for this long, then fails.
-pub(super) const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
-/// A step that needs configuration which this node lacks is retried for this long, then fails.
-pub(super) const ROLLOUT_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
-/// How long after its trigger a required step waits for the recipient's profile, which the trigger may have overtaken.
-const PROFILE_WAIT: Duration = Duration::from_secs(60);
-const MIN_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(1);
-const MAX_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(5);
 const SENDS_BETWEEN_YIELDS: usize = 4;
 
 pub(super) struct PendingSend {
@@ -217,6 +207,7 @@ impl Sends {
     /// Accepts notifications of one caller.
     async fn accept_batch(&self, mut sends: Vec<PendingSend>) -> Result<(Vec<ActiveRun>, Vec<Lane>)> {
         let Some(caller) = sends.first().map(|send| send.run.trigger.caller()) else { return Ok(Default::default()) };
+        let epoch = self.loader.loss_gate.epoch();
         let (recipients, templates) = match self.load_send_inputs(&caller, &sends).await {
             Err(StoreError::Newer(_) | StoreError::Corrupt(_)) => {
                 sends = self.retain_loadable_sends(&caller, sends).await;
@@ -272,7 +263,7 @@ impl Sends {
                 }
             }
         }
-        runs.extend(self.handle_refusals(refusals, &preparer.recipients).await?);
+        runs.extend(self.handle_refusals(refusals, &preparer.recipients, epoch).await?);
         Ok((runs, lanes))
     }
 
@@ -322,77 +313,7 @@ impl Sends {
         Ok(self.record_result(send.run, result))
     }
 
-    /// Returns the runs whose refusal is final, and those that wait for a profile.
-    async fn handle_refusals(
-        &self,
-        refusals: Vec<(PendingSend, Vec<FieldProblem>)>,
-        recipients: &StoredRecipients,
-    ) -> Result<Vec<ActiveRun>> {
-        let all_problems: Vec<FieldProblem> = refusals.iter().flat_map(|(_, problems)| problems.clone()).collect();
-        let is_rolling_out = should_await_rollout(&self.format, &all_problems).await;
-        let handlers: Vec<_> = refusals
-            .into_iter()
-            .map(|(send, problems)| self.handle_refusal(send, problems, recipients, is_rolling_out))
-            .collect();
-        join_all(handlers).await.into_iter().filter_map(Result::transpose).collect()
-    }
-
-    /// Records why a step has no notification. Returns `None` if the step is to be retried.
-    async fn handle_refusal(
-        &self,
-        mut send: PendingSend,
-        problems: Vec<FieldProblem>,
-        recipients: &StoredRecipients,
-        is_rolling_out: bool,
-    ) -> Result<Option<ActiveRun>> {
-        // A request that is invalid now may have been valid, and accepted, before a crash.
-        if self.progress.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
-            return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
-        }
-        if send.expires_at.is_some_and(|at| at <= self.clock.now()) {
-            return Ok(Some(self.record_result(send.run, ActionResult::Expired)));
-        }
-        // The restore may have lost the recipient, who can be stored again before a redrive.
-        if send.is_after_restore
-            && refusal_result(&problems) == ActionResult::NoAddress
-            && self.recipients.get_recipient(&send.run.trigger.state.owner(), send.run.recipient()).await?.is_none()
-        {
-            return Ok(Some(self.record_result(send.run, ActionResult::Failed(RunError::Restored))));
-        }
-        if send.is_within(retry_period(&problems, is_rolling_out), self.clock.now()) {
-            return Ok(None);
-        }
-        if lacks_address(&problems)
-            && self.loader.recipients.is_blocked(&send.run.trigger.state.owner(), send.run.recipient()).await?
-        {
-            return Ok(Some(self.record_result(send.run, ActionResult::Blocked)));
-        }
-        if lacks_address(&problems)
-            && !recipients.has_profile(send.run.recipient())
-            && let Some(check_at) = self.next_profile_check(&send)
-        {
-            send.run.retry_at = Some(check_at);
-            return Ok(Some(send.run));
-        }
-        let result = match refusal_result(&problems) {
-            // Version 0.4 cannot read this outcome. The run continues in the same way with either.
-            ActionResult::NoProvider if self.format.raise(StoreFormat::V0_5).await?.is_err() => ActionResult::NoAddress,
-            result => result,
-        };
-        Ok(Some(self.record_result(send.run, result)))
-    }
-
-    /// Returns when to look for the recipient's profile again, or `None` if the step does not wait for it any longer.
-    fn next_profile_check(&self, send: &PendingSend) -> Option<UnixMs> {
-        let is_required = (self.progress.policy)().is_required(&send.send_step()?.1.class);
-        let now = self.clock.now();
-        let triggered_at = send.run.trigger.state.created_at;
-        let deadline = triggered_at.plus(PROFILE_WAIT);
-        let delay = now.since(triggered_at).clamp(MIN_PROFILE_CHECK_DELAY, MAX_PROFILE_CHECK_DELAY);
-        (is_required && now < deadline).then(|| now.plus(delay).min(deadline))
-    }
-
-    fn record_result(&self, mut run: ActiveRun, result: ActionResult) -> ActiveRun {
+    pub(super) fn record_result(&self, mut run: ActiveRun, result: ActionResult) -> ActiveRun {
         let now = self.clock.now();
         run.record.value.state.apply(result, now);
         if result == ActionResult::Accepted && run.trigger.workflow.reads_progress() {
@@ -414,40 +335,4 @@ pub(crate) async fn load_templates(
 ) -> Result<LoadedTemplates> {
     template_names.remove("");
     loader.load_templates(&caller.owner(), template_names).await
-}
-
-/// Returns how long a refused step is retried; zero if the cause is permanent.
-pub(super) fn retry_period(problems: &[FieldProblem], is_rolling_out: bool) -> Duration {
-    match refusal_result(problems) {
-        _ if unreadable::subject(problems).is_some() => Duration::MAX,
-        _ if problems.iter().any(|problem| problem.timed_out) => SLOW_TEMPLATE_RETRY_PERIOD,
-        // Like a delivery, a run waits for its class even if no running node has it.
-        ActionResult::Failed(error) if is_rolling_out || error == RunError::UnknownClass => ROLLOUT_RETRY_PERIOD,
-        ActionResult::NoProvider if is_rolling_out => ROLLOUT_RETRY_PERIOD,
-        _ => Duration::ZERO,
-    }
-}
-
-/// Whether no channel can be used, and an address would change that.
-fn lacks_address(problems: &[FieldProblem]) -> bool {
-    problems.iter().all(|problem| unusable_channel_reason(problem).is_some())
-        && !problems.iter().all(is_missing_provider)
-}
-
-fn refusal_result(problems: &[FieldProblem]) -> ActionResult {
-    let Some(problem) = problems.iter().find(|problem| unusable_channel_reason(problem).is_none()) else {
-        return if problems.iter().any(is_missing_provider) {
-            ActionResult::NoProvider
-        } else {
-            ActionResult::NoAddress
-        };
-    };
-    ActionResult::Failed(match problem.pointer.as_str() {
-        "/class" => RunError::UnknownClass,
-        _ if problem.render_error == Some(RenderErrorKind::UnknownTemplate) => RunError::UnknownTemplate,
-        pointer if problem.timed_out || problem.render_error.is_some() || pointer.starts_with("/data") => {
-            RunError::RenderFailed
-        }
-        _ => RunError::Refused,
-    })
 }

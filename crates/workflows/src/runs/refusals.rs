@@ -1,0 +1,158 @@
+//! What becomes of a `send` step whose notification is refused: it is retried, waits for a profile, or ends.
+
+use std::time::Duration;
+
+use belfry_accept::channels::{is_missing_provider, unusable_channel_reason};
+use belfry_accept::rollout::should_await_rollout;
+use belfry_accept::stored_recipients::StoredRecipients;
+use belfry_accept::unreadable;
+use belfry_core::history_status::RedisLoss;
+use belfry_core::loss_gate::LossEpoch;
+use belfry_core::records::Result;
+use belfry_core::store_format::StoreFormat;
+use belfry_domain::UnixMs;
+use belfry_domain::workflow::{ActionResult, RunError};
+use belfry_request::fields::FieldProblem;
+use belfry_templates::RenderErrorKind;
+use futures::future::join_all;
+
+use super::record::ActiveRun;
+use super::sends::{PendingSend, Sends};
+
+/// A step whose template keeps timing out is retried for this long, then fails.
+pub(super) const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
+/// A step that needs configuration which this node lacks is retried for this long, then fails.
+pub(super) const ROLLOUT_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
+/// How long after its trigger a required step waits for the recipient's profile, which the trigger may have overtaken.
+/// After a loss, every step waits this long, because the mirror may bring the profile back.
+const PROFILE_WAIT: Duration = Duration::from_secs(60);
+const MIN_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(1);
+const MAX_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(5);
+
+impl Sends {
+    /// Returns the runs whose refusal is final, and those that wait for a profile. All have one owner. `read_in` is the
+    /// store's epoch from before their recipients and templates were read.
+    pub(super) async fn handle_refusals(
+        &self,
+        refusals: Vec<(PendingSend, Vec<FieldProblem>)>,
+        recipients: &StoredRecipients,
+        read_in: LossEpoch,
+    ) -> Result<Vec<ActiveRun>> {
+        let Some(owner) = refusals.first().map(|(send, _)| send.run.trigger.state.owner()) else {
+            return Ok(Vec::new());
+        };
+        // What is missing on a primary that is cut off may exist on its successor.
+        let recipient_ids = Vec::from_iter(refusals.iter().map(|(send, _)| send.run.recipient()));
+        let confirmations = self.deliveries.confirm_profiles(&owner, &recipient_ids).await;
+        let all_problems: Vec<FieldProblem> = refusals.iter().flat_map(|(_, problems)| problems.clone()).collect();
+        let are_templates_current = all_problems.iter().all(|problem| unusable_channel_reason(problem).is_some())
+            || self.deliveries.wait_until_durable().await.is_ok();
+        if self.loader.loss_gate.epoch() != read_in {
+            return Ok(Vec::new());
+        }
+        let is_rolling_out = should_await_rollout(&self.format, &all_problems).await;
+        let mut handlers = Vec::new();
+        for ((send, problems), confirmation) in refusals.into_iter().zip(confirmations) {
+            match confirmation {
+                Ok(_) if !are_templates_current && !lacks_address(&problems) => {}
+                Ok(loss) => handlers.push(self.handle_refusal(send, problems, recipients, is_rolling_out, loss)),
+                Err(error) => self.records.report(error),
+            }
+        }
+        join_all(handlers).await.into_iter().filter_map(Result::transpose).collect()
+    }
+
+    /// Records why a step has no notification. Returns `None` if the step is to be retried.
+    async fn handle_refusal(
+        &self,
+        mut send: PendingSend,
+        problems: Vec<FieldProblem>,
+        recipients: &StoredRecipients,
+        is_rolling_out: bool,
+        loss: Option<RedisLoss>,
+    ) -> Result<Option<ActiveRun>> {
+        // A request that is invalid now may have been valid, and accepted, before a crash.
+        if self.progress.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
+            return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
+        }
+        if send.expires_at.is_some_and(|at| at <= self.clock.now()) {
+            return Ok(Some(self.record_result(send.run, ActionResult::Expired)));
+        }
+        // The restore may have lost the recipient, who can be stored again before a redrive.
+        if send.is_after_restore
+            && refusal_result(&problems) == ActionResult::NoAddress
+            && self.recipients.get_recipient(&send.run.trigger.state.owner(), send.run.recipient()).await?.is_none()
+        {
+            return Ok(Some(self.record_result(send.run, ActionResult::Failed(RunError::Restored))));
+        }
+        if send.is_within(retry_period(&problems, is_rolling_out), self.clock.now()) {
+            return Ok(None);
+        }
+        if lacks_address(&problems)
+            && self.loader.recipients.is_blocked(&send.run.trigger.state.owner(), send.run.recipient()).await?
+        {
+            return Ok(Some(self.record_result(send.run, ActionResult::Blocked)));
+        }
+        let lacks_profile = lacks_address(&problems) && !recipients.has_profile(send.run.recipient());
+        let may_have_lost_profile = lacks_profile
+            && send.run.state().redrives == 0
+            && loss.is_some_and(|loss| (loss.since..=loss.until).contains(&send.run.trigger.state.created_at));
+        if lacks_profile && let Some(check_at) = self.next_profile_check(&send, may_have_lost_profile) {
+            send.run.retry_at = Some(check_at);
+            return Ok(Some(send.run));
+        }
+        let result = match refusal_result(&problems) {
+            _ if may_have_lost_profile => ActionResult::Failed(RunError::Restored),
+            // Version 0.4 cannot read this outcome. The run continues in the same way with either.
+            ActionResult::NoProvider if self.format.raise(StoreFormat::V0_5).await?.is_err() => ActionResult::NoAddress,
+            result => result,
+        };
+        Ok(Some(self.record_result(send.run, result)))
+    }
+
+    /// Returns when to look for the recipient's profile again, or `None` if the step does not wait for it any longer.
+    fn next_profile_check(&self, send: &PendingSend, may_be_lost: bool) -> Option<UnixMs> {
+        let is_required = (self.progress.policy)().is_required(&send.send_step()?.1.class);
+        let now = self.clock.now();
+        let triggered_at = send.run.trigger.state.created_at;
+        let deadline = triggered_at.plus(PROFILE_WAIT);
+        let delay = now.since(triggered_at).clamp(MIN_PROFILE_CHECK_DELAY, MAX_PROFILE_CHECK_DELAY);
+        ((is_required || may_be_lost) && now < deadline).then(|| now.plus(delay).min(deadline))
+    }
+}
+
+/// Returns how long a refused step is retried; zero if the cause is permanent.
+pub(super) fn retry_period(problems: &[FieldProblem], is_rolling_out: bool) -> Duration {
+    match refusal_result(problems) {
+        _ if unreadable::subject(problems).is_some() => Duration::MAX,
+        _ if problems.iter().any(|problem| problem.timed_out) => SLOW_TEMPLATE_RETRY_PERIOD,
+        // Like a delivery, a run waits for its class even if no running node has it.
+        ActionResult::Failed(error) if is_rolling_out || error == RunError::UnknownClass => ROLLOUT_RETRY_PERIOD,
+        ActionResult::NoProvider if is_rolling_out => ROLLOUT_RETRY_PERIOD,
+        _ => Duration::ZERO,
+    }
+}
+
+/// Whether no channel can be used, and an address would change that.
+fn lacks_address(problems: &[FieldProblem]) -> bool {
+    problems.iter().all(|problem| unusable_channel_reason(problem).is_some())
+        && !problems.iter().all(is_missing_provider)
+}
+
+fn refusal_result(problems: &[FieldProblem]) -> ActionResult {
+    let Some(problem) = problems.iter().find(|problem| unusable_channel_reason(problem).is_none()) else {
+        return if problems.iter().any(is_missing_provider) {
+            ActionResult::NoProvider
+        } else {
+            ActionResult::NoAddress
+        };
+    };
+    ActionResult::Failed(match problem.pointer.as_str() {
+        "/class" => RunError::UnknownClass,
+        _ if problem.render_error == Some(RenderErrorKind::UnknownTemplate) => RunError::UnknownTemplate,
+        pointer if problem.timed_out || problem.render_error.is_some() || pointer.starts_with("/data") => {
+            RunError::RenderFailed
+        }
+        _ => RunError::Refused,
+    })
+}
