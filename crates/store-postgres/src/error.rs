@@ -24,6 +24,8 @@ pub(crate) enum Error {
     /// The database is no longer the one that the store was bound to.
     IdentityChanged,
     ReadOnly,
+    /// Only a primary that has been replaced answers.
+    OldPrimary,
     DiskFull,
 }
 
@@ -49,6 +51,11 @@ impl From<Error> for StoreError {
             Error::ReadOnly => {
                 Self::Unavailable("Postgres is read-only; check that history.url names the primary".into())
             }
+            Error::OldPrimary => Self::Unavailable(
+                "Postgres: only a former primary answers, and it lacks what was written since the failover; see \
+                 docs/history.md#failover"
+                    .into(),
+            ),
             Error::DiskFull => Self::Unavailable("Postgres refuses writes because its disk is full".into()),
             Error::IdentityChanged => {
                 Self::Unavailable("Postgres: the database was replaced, or another installation took it over".into())

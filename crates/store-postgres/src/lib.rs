@@ -23,6 +23,7 @@ mod single_statement;
 mod sql;
 mod store;
 mod terms;
+mod timeline;
 mod tls;
 mod tombstones;
 mod update;

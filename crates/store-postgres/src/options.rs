@@ -79,7 +79,8 @@ impl PostgresOptions {
         self.ca_pem.as_deref().map(crate::tls::parse_roots).transpose().map(drop)
     }
 
-    pub(crate) fn parse(&self) -> Result<(Config, SslMode), InvalidOption> {
+    /// Returns one configuration for each host before the URL's path.
+    pub(crate) fn parse(&self) -> Result<(Vec<Config>, SslMode), InvalidOption> {
         const MALFORMED: InvalidOption = InvalidOption::url(
             "must have the form postgres://user@host:port/database?sslmode=MODE, with special characters \
              percent-encoded",
@@ -95,13 +96,22 @@ impl PostgresOptions {
         if ssl_mode == SslMode::VerifyCa && self.ca_pem.is_none() {
             return Err(InvalidOption { field: "ca_file", reason: "is required with sslmode=verify-ca".into() });
         }
-        let mut config: Config = url.parse().map_err(|_| MALFORMED)?;
+        let config: Config = url.parse().map_err(|_| MALFORMED)?;
         if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
             return Err(MALFORMED);
         }
         // A single host is used even while it is read-only, because it can still answer reads.
         let host_count = config.get_hosts().len().max(config.get_hostaddrs().len());
-        if host_count > 1 && !url.contains("target_session_attrs=") {
+        let needs_primary = host_count > 1 && !url.contains("target_session_attrs=");
+        let parse_host = |url: &String| url.parse().ok().filter(|config: &Config| config.get_hosts().len() == 1);
+        let per_host: Option<Vec<Config>> = split_hosts(&url).iter().map(parse_host).collect();
+        let mut configs = per_host.filter(|_| config.get_hostaddrs().is_empty()).unwrap_or_else(|| vec![config]);
+        configs.iter_mut().for_each(|config| self.complete(config, needs_primary));
+        Ok((configs, ssl_mode))
+    }
+
+    fn complete(&self, config: &mut Config, needs_primary: bool) {
+        if needs_primary {
             config.target_session_attrs(TargetSessionAttrs::ReadWrite);
         }
         if let Some(password) = &self.password {
@@ -115,8 +125,15 @@ impl PostgresOptions {
             config.connect_timeout(self.timeout / 2);
         }
         config.keepalives_idle(config.get_keepalives_idle().min(KEEPALIVE_IDLE));
-        Ok((config, ssl_mode))
     }
+}
+
+/// Returns the URL once for each of its comma-separated hosts.
+fn split_hosts(url: &str) -> Vec<String> {
+    let start = url.find('@').map_or_else(|| url.find("//").map_or(0, |at| at + 2), |at| at + 1);
+    let (before, rest) = url.split_at(start);
+    let (hosts, after) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    hosts.split(',').map(|host| format!("{before}{host}{after}")).collect()
 }
 
 /// Removes the parameters that are not for the driver, and returns the TLS mode that they select.
@@ -171,13 +188,15 @@ mod tests {
         for (url, expected_mode) in [
             ("postgres://u:a?b@db/belfry", SslMode::Prefer),
             ("postgres://u:a?b@db/belfry?sslmode=allow", SslMode::Allow),
+            ("postgres://u:a?b@[::1]:5433,db/belfry?sslmode=allow", SslMode::Allow),
             ("postgresql://u:a%3Fb@db:6432/belfry?connect_timeout=3&sslmode=verify-full", SslMode::VerifyFull),
             ("postgres://u:a?b@db/belfry?sslmode=require&supa=base-pooler.x", SslMode::Require),
             ("postgres://u:a?b@db/belfry?pgbouncer=true&connection_limit=1&schema=public", SslMode::Prefer),
             ("postgres://u:a?b@db/belfry?ssl=true&channel_binding=require&", SslMode::Require),
             ("postgres://u:a?b@db/belfry?sslrootcert=system", SslMode::VerifyFull),
         ] {
-            let (config, mode) = PostgresOptions::new(url).parse().unwrap();
+            let (configs, mode) = PostgresOptions::new(url).parse().unwrap();
+            let config = configs.last().unwrap();
             assert_eq!(mode, expected_mode, "{url}");
             assert_eq!((config.get_password(), config.get_dbname()), (Some(&b"a?b"[..]), Some("belfry")), "{url}");
         }

@@ -1,12 +1,16 @@
 //! A bounded connection pool that hands out transactions.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::history::HistoryIdentity;
 use belfry_domain::NotificationId;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
 use tokio_postgres::config::SslMode as DriverMode;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{ToSql, Type};
@@ -16,6 +20,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use crate::error::{Error, Result};
 use crate::options::{InvalidOption, PostgresOptions};
 use crate::sql;
+use crate::timeline::Timeline;
 use crate::tls::{self, SslMode};
 use crate::write_probe::WriteHealth;
 
@@ -32,6 +37,12 @@ const TRANSACTION_SETTINGS: &str = "
     set_config('enable_mergejoin', 'off', true), set_config('enable_material', 'off', true),
     set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true),
     CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END";
+
+/// Once one host has answered, how long the others may take to show that they have a newer timeline.
+const OTHER_HOSTS_TIMEOUT: Duration = Duration::from_millis(300);
+/// With several hosts, a connection is replaced after this long, so that a node notices a promotion although the old
+/// primary still answers it.
+const MAX_CONNECTION_AGE: Duration = Duration::from_secs(15);
 
 /// A statement's parameter with its type, which lets the driver use an unnamed statement and one round trip.
 pub(crate) type Param<'a> = (&'a (dyn ToSql + Sync), Type);
@@ -61,10 +72,14 @@ struct Connection {
     client: Client,
     /// The task that does the socket I/O. Dropping it closes the socket.
     _driver: JoinSet<()>,
+    /// Read only if there are several hosts.
+    timeline: Option<Timeline>,
+    opened_at: Instant,
 }
 
 pub(crate) struct Pool {
-    config: Config,
+    /// One for each host.
+    configs: Vec<Config>,
     ssl_mode: SslMode,
     tls: MakeRustlsConnect,
     timeout: Duration,
@@ -79,7 +94,7 @@ pub(crate) struct Pool {
 
 impl Pool {
     pub fn new(options: &PostgresOptions, write_health: Arc<WriteHealth>) -> std::result::Result<Self, InvalidOption> {
-        let (config, ssl_mode) = options.parse()?;
+        let (configs, ssl_mode) = options.parse()?;
         // The server enforces the timeout too, so that a statement or a hung node's locks do not outlive the call.
         let timeout_ms = i32::try_from(options.timeout.as_millis()).unwrap_or(i32::MAX);
         // `statement_timeout` is set first, so that it covers the `SELECT`.
@@ -88,7 +103,7 @@ impl Pool {
              SELECT set_config('idle_in_transaction_session_timeout', '{timeout_ms}', true), {TRANSACTION_SETTINGS}"
         );
         Ok(Self {
-            config,
+            configs,
             ssl_mode,
             tls: tls::connector(ssl_mode, options.ca_pem.as_deref())?,
             timeout: options.timeout,
@@ -154,18 +169,43 @@ impl Pool {
         Ok(rows)
     }
 
+    /// Connects to every host, and keeps the first connection that is not to a former primary.
     async fn open_connection(&self) -> Result<Connection> {
+        let connect = |(index, config)| async move { (index, self.connect_to_host(config).await) };
+        let mut attempts = FuturesUnordered::from_iter(self.configs.iter().enumerate().map(connect));
+        let mut connections = BTreeMap::new();
+        let mut error = Error::Timeout("a connection");
+        let mut deadline = Instant::now() + self.timeout;
+        while let Ok(Some((index, result))) = timeout_at(deadline, attempts.next()).await {
+            match result {
+                Ok(connection) if self.is_outdated(&connection) => error = Error::OldPrimary,
+                Ok(connection) => {
+                    connections.insert(index, connection);
+                    deadline = deadline.min(Instant::now() + OTHER_HOSTS_TIMEOUT);
+                }
+                Err(_) if matches!(error, Error::OldPrimary) => {}
+                Err(host_error) => error = host_error,
+            }
+        }
+        connections.into_values().find(|connection| !self.is_outdated(connection)).ok_or(error)
+    }
+
+    fn is_outdated(&self, connection: &Connection) -> bool {
+        self.write_health.newest_timeline.is_outdated(connection.timeline)
+    }
+
+    async fn connect_to_host(&self, config: &Config) -> Result<Connection> {
         let (first_mode, fallback_mode) = self.ssl_mode.attempts();
-        match (self.connect(first_mode).await, fallback_mode) {
+        match (self.connect(config, first_mode).await, fallback_mode) {
             (Err(error), Some(mode)) if error.has_code(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {
-                self.connect(mode).await.map_err(|_| error)
+                self.connect(config, mode).await.map_err(|_| error)
             }
             (result, _) => result,
         }
     }
 
-    async fn connect(&self, mode: DriverMode) -> Result<Connection> {
-        let mut config = self.config.clone();
+    async fn connect(&self, config: &Config, mode: DriverMode) -> Result<Connection> {
+        let mut config = config.clone();
         config.ssl_mode(mode);
         let (client, connection) = config.connect(self.tls.clone()).await?;
         let mut driver = JoinSet::new();
@@ -173,7 +213,8 @@ impl Pool {
         driver.spawn(async move {
             connection.await.ok();
         });
-        Ok(Connection { client, _driver: driver })
+        let timeline = if self.configs.len() > 1 { Timeline::read(&client).await } else { None };
+        Ok(Connection { client, _driver: driver, timeline, opened_at: Instant::now() })
     }
 
     async fn with_timeout<T>(
@@ -199,7 +240,11 @@ impl Pool {
     }
 
     fn take_idle(&self) -> Option<Connection> {
-        self.idle_connections().pop()
+        let is_current = |connection: &Connection| {
+            connection.timeline.is_none()
+                || connection.opened_at.elapsed() < MAX_CONNECTION_AGE && !self.is_outdated(connection)
+        };
+        std::iter::from_fn(|| self.idle_connections().pop()).find(is_current)
     }
 
     fn idle_connections(&self) -> MutexGuard<'_, Vec<Connection>> {

@@ -7,6 +7,7 @@ use tokio_postgres::error::SqlState;
 use crate::error::{Error, Result};
 use crate::pool::Priority;
 use crate::store::PostgresHistory;
+use crate::timeline::NewestTimeline;
 
 /// Allocates about 300 kB and releases it. A small write proves nothing, because it may fit in an existing page.
 const ALLOCATE_SPACE: &str = "
@@ -21,6 +22,7 @@ pub(crate) struct WriteHealth {
     was_full: AtomicBool,
     /// Space is tested only at first and after a refusal, because each test leaves dead rows in the catalog.
     is_space_tested: AtomicBool,
+    pub newest_timeline: NewestTimeline,
 }
 
 impl WriteHealth {

@@ -1,0 +1,44 @@
+//! Tells a promoted server from the primary that it replaced, which may still accept writes. Every promotion begins a
+//! timeline with a higher number.
+
+use std::sync::{Mutex, PoisonError};
+
+use tokio_postgres::Client;
+
+/// A WAL file's name begins with its timeline. The query fails on a standby.
+const READ_TIMELINE: &str = "
+    SELECT system_identifier, ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int4
+    FROM pg_control_system()";
+
+#[derive(Clone, Copy)]
+pub(crate) struct Timeline {
+    /// Shared by a primary and its standbys.
+    system: i64,
+    number: i32,
+}
+
+impl Timeline {
+    /// Returns `None` if the server does not reveal it.
+    pub async fn read(client: &Client) -> Option<Self> {
+        let row = client.query_typed(READ_TIMELINE, &[]).await.ok()?.pop()?;
+        Some(Self { system: row.try_get(0).ok()?, number: row.try_get(1).ok()? })
+    }
+}
+
+/// The newest timeline that any of this process's connections has seen.
+#[derive(Default)]
+pub(crate) struct NewestTimeline(Mutex<Option<Timeline>>);
+
+impl NewestTimeline {
+    /// Remembers `timeline` unless it is outdated, and returns whether it is.
+    pub fn is_outdated(&self, timeline: Option<Timeline>) -> bool {
+        let Some(timeline) = timeline else { return false };
+        let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_outdated =
+            newest.is_some_and(|newest| newest.system == timeline.system && newest.number > timeline.number);
+        if !is_outdated {
+            *newest = Some(timeline);
+        }
+        is_outdated
+    }
+}
