@@ -12,6 +12,7 @@ use crate::broadcast::HaltReason;
 use crate::funnel::Stage;
 use crate::lane::OUTBOX_PROVIDER;
 use crate::notification::ChannelSkipReason;
+use crate::timeline::{TimelineEntry, TimelineEvent};
 use crate::workflow::RunEnd;
 use crate::{ChannelKind, Delivery, ReasonCode, State};
 
@@ -166,7 +167,9 @@ fn delivery_ending(delivery: &Delivery, outbox: OutboxUse) -> Option<Ending> {
         State::Cancelled | State::Superseded => Ending::NotWanted,
         State::Unknown => unconfirmed(),
         State::Failed if delivery.manual_resolution.is_some() => Ending::Missed(MissCause::Parked),
-        State::Parked { .. } | State::Expired | State::Suppressed | State::Failed if delivery.maybe_sent => {
+        State::Parked { .. } | State::Expired | State::Suppressed | State::Failed
+            if delivery.maybe_sent && (!has_only_lapsed(delivery) || unconfirmed() == Ending::Reached) =>
+        {
             unconfirmed()
         }
         State::Expired => Ending::Missed(MissCause::Expired),
@@ -174,6 +177,17 @@ fn delivery_ending(delivery: &Delivery, outbox: OutboxUse) -> Option<Ending> {
         State::Bounced if reason != ReasonCode::SenderStopped => Ending::Missed(bad_address(delivery.channel)),
         State::Bounced | State::Failed | State::Suppressed => reason_ending(reason, delivery),
     })
+}
+
+/// Whether expired leases are the only sign that the current send was ever called. A crash expires the leases of a whole
+/// page of claims, few of which have had a call, so that is too little to silence an alert.
+fn has_only_lapsed(delivery: &Delivery) -> bool {
+    let reports_call =
+        |entry: &TimelineEntry| entry.event.is_evidence() && matches!(entry.event, TimelineEvent::StaleReport { .. });
+    delivery.expired_leases > 0
+        && delivery.unknown_outcomes == 0
+        && delivery.earliest_lost_call().is_none()
+        && !delivery.timeline.entries_for_send(delivery.send).iter().any(reports_call)
 }
 
 fn bad_address(channel: ChannelKind) -> MissCause {
