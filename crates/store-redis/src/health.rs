@@ -51,15 +51,15 @@ impl RedisStore {
         Ok(shard_messages.chain(findings.into_iter().map(|finding| finding.text)).collect())
     }
 
+    /// Writes a value and reads it back, which also raises the shard's sequence number.
+    pub(super) async fn write_probe(&self, shard: u16, wait_for: WaitFor) -> Result<()> {
+        let call = ShardCall { shard, script: &self.scripts.probe, keys: Vec::new(), args: Vec::new(), wait_for };
+        let [succeeded] = self.run_on_shard(call).await?.try_into().map_err(|_| corrupt("a script reply"))?;
+        if replies::parse_i64(&succeeded)? == 1 { Ok(()) } else { Err(corrupt("the probe value")) }
+    }
+
     async fn probe_shard(&self, shard: u16) -> Result<()> {
-        let script = &self.scripts.probe;
-        let reply = self
-            .run_on_shard(ShardCall { shard, script, keys: Vec::new(), args: Vec::new(), wait_for: WaitFor::Executed })
-            .await?;
-        let [succeeded] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
-        if replies::parse_i64(&succeeded)? != 1 {
-            return Err(corrupt("the probe value"));
-        }
+        self.write_probe(shard, WaitFor::Executed).await?;
         // Run the script that every claim needs, with a worker and a lane that do not exist.
         let args = vec![
             decimal_arg(0_u64),
@@ -83,9 +83,7 @@ impl RedisStore {
 
     /// Makes a durable write on the shard. Returns the period in which it may have lost writes that a run has outlived.
     pub(super) async fn confirm_shard(&self, shard: u16) -> Result<Option<RedisLoss>> {
-        let script = &self.scripts.probe;
-        self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args: Vec::new(), wait_for: WaitFor::Durable })
-            .await?;
+        self.write_probe(shard, WaitFor::Durable).await?;
         // One server without history loses a trigger together with its profiles.
         let has_runs_elsewhere = self.client.is_cluster() || self.has_history.load(Ordering::SeqCst);
         if self.client.waits_for_replicas() || !has_runs_elsewhere {

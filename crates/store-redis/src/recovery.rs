@@ -11,7 +11,7 @@ use belfry_core::ports::StoreError;
 use belfry_domain::UnixMs;
 use redis::Value;
 
-use crate::client::{RedisErrorKind, ScriptCall, WaitFor};
+use crate::client::{RedisErrorKind, ScriptCall, WaitFor, key_slot};
 use crate::codec::{self, Result, corrupt};
 use crate::era::{Fork, era_start};
 use crate::replies;
@@ -162,8 +162,11 @@ impl RedisStore {
         (seen_sequence, loss_report): (u64, &str),
     ) -> Result<()> {
         let shard_state = &self.shards[usize::from(shard)];
-        let new_era =
-            if starts_new_era { format!("{}-{}", self.clock.now().0, inspection.written_at.0) } else { String::new() };
+        let new_era = if starts_new_era {
+            format!("{}-{}-{}", self.clock.now().0, inspection.written_at.0, inspection.sequence)
+        } else {
+            String::new()
+        };
         let quiet_ms = decimal_arg(u64::try_from(RECOVERY_QUIET_PERIOD.as_millis()).unwrap_or(u64::MAX));
         let is_other_era = shard_state
             .era()
@@ -188,6 +191,20 @@ impl RedisStore {
         shard_state.observe_sequence(u64::try_from(replies::parse_i64(&sequence)?).unwrap_or(0));
         shard_state.set_era(replies::into_string(era)?);
         Ok(())
+    }
+
+    /// Runs a script that may store an opt-out. Such scripts have no sequence number, so if one can be lost, a write that
+    /// has one follows it. A failover that loses the opt-out then loses that write too, and is reported.
+    pub(super) async fn run_consent_script(&self, call: ScriptCall<'_>) -> Result<Value> {
+        let can_be_lost = call.wait_for == WaitFor::Durable && !self.client.waits_for_replicas();
+        let slot = call.keys.first().filter(|_| can_be_lost).map(|key| key_slot(key));
+        let has_slot = |shard: &u16| slot.is_some_and(|slot| key_slot(&self.key_names.sequence(*shard)) == slot);
+        let reply = self.client.run(call).await?;
+        if let Some(shard) = (0..self.key_names.shard_count()).find(has_slot) {
+            // A deletion must succeed even if Redis has no memory left for this.
+            self.write_probe(shard, WaitFor::Executed).await.ok();
+        }
+        Ok(reply)
     }
 
     /// Loads a shard's current era before this node's first operation on the shard.

@@ -226,7 +226,7 @@ impl RedisStore {
         let mut all_args = vec![operation.as_bytes().to_vec()];
         all_args.extend(args);
         let call = ScriptCall { script: &self.scripts.suppression, keys, args: all_args, wait_for, generation: None };
-        let [reply] = replies::into_array(self.client.run(call).await?)?;
+        let [reply] = replies::into_array(self.run_consent_script(call).await?)?;
         Ok(reply)
     }
 }

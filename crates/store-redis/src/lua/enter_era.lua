@@ -11,8 +11,7 @@ local MAX_LOSS_REPORTS = 100
 if tonumber(ARGV[6]) > seq then call('SET', KEYS[1], ARGV[6]) end
 local is_new_era = era == ARGV[8] and ARGV[9] ~= ''
 if is_new_era then
-  -- The name ends with the sequence at this moment, because until now other nodes could still write.
-  era = ARGV[9] .. '-' .. int(seq)
+  era = ARGV[9]
   call('SET', root .. 'era', era)
 end
 if is_new_era or ARGV[12] == '1' then call('SET', root .. 'quiet', int(clock() + ARGV[11])) end

@@ -3,7 +3,7 @@
 -- NONCE as they were read, the token and worker of a claim to restore or else empty, update, lane, body. For a
 -- notification, all are empty.
 -- Returns per item: DONE (written, or present), STALE (changed since it was read) or NOT_FOUND.
-local answers = {}
+local answers, has_written = {}, false
 if tonumber(ARGV[6]) > tonumber(shard_state[3] or '0') then call('SET', root .. 'floor', ARGV[6]) end
 
 local function replay(key, id, at)
@@ -19,6 +19,7 @@ local function replay(key, id, at)
   end
   put(key, id, raw, update, ARGV[at + 3], ARGV[at + 4],
     sub(raw, ${delivery.SETTLED_FENCE}, ${delivery.SETTLED_REV.last}))
+  has_written = true
   return ${reply.DONE}
 end
 
@@ -33,4 +34,5 @@ for item = 2, #KEYS do
     answers[item - 1] = ${reply.NOT_FOUND}
   end
 end
-return { finish(), answers }
+-- The sequence says how much of the old history survived, so it rises only if something was written.
+return { has_written and finish() or seq, answers }

@@ -3,7 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
-use belfry_core::ports::deliveries::{AcceptResult, Claim, WriteResult};
+use belfry_core::ports::deliveries::{AcceptResult, Claim, Owner, WriteResult};
+use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use belfry_domain::State;
 use belfry_domain::delivery::StateName;
 use belfry_store_contract::fixture::{LEASE_MS, claim_request, ended, intent, notification_id, requeued};
@@ -355,4 +356,41 @@ async fn replayed_writes_do_not_bring_back_a_moved_record_or_overwrite_a_restore
     fixture.save_snapshot();
     fixture.roll_back();
     assert_eq!(node.load_delivery(&resolved_delivery).await, resolved_delivery);
+}
+
+/// On the old primary, the record's revision has overtaken that of the finished record.
+#[tokio::test]
+async fn a_replayed_release_does_not_reopen_what_another_node_has_sent() {
+    let (mut fixture, node, _) = RollbackFixture::with_saved_intent("k").await;
+    for nonce in 1..5 {
+        let claim = node.claim_one(nonce).await;
+        assert_eq!(node.settle(&claim, &requeued(&node, &claim.delivery)).await, WriteResult::Done);
+    }
+    fixture.roll_back();
+    let (other_node, _) = fixture.start_node();
+    assert!(other_node.claim_batch(claim_request(5, 10)).await.claims.is_empty());
+    fixture.clock.step(RECOVERY_GRACE_MS);
+    let accepted_delivery = other_node.claim_and_finish(6, State::Accepted).await;
+    assert_eq!(node.load_delivery(&accepted_delivery).await, accepted_delivery);
+}
+
+/// The other node's writes hide the loss from a comparison of sequence numbers.
+#[tokio::test]
+async fn a_lost_opt_out_is_reported_and_dated_from_the_last_write_that_survived() {
+    let (mut fixture, node, listener) = RollbackFixture::with_saved_intent("kept").await;
+    let saved_at = node.now();
+    fixture.clock.step(120_000);
+    let person =
+        RecipientRef { owner: Owner { tenant: "acme".into(), environment: "live".into() }, recipient: "ann".into() };
+    let record =
+        PreferenceRecord { preferences: <_>::default(), changed_at: node.now(), set_by: "ann".into(), block: None };
+    node.store.swap_preferences(&person, None, Some(&record)).await.unwrap();
+    fixture.roll_back();
+    let (other_node, _) = fixture.start_node();
+    for index in 0..5 {
+        other_node.create(intent(&other_node, &format!("new-{index}"))).await;
+    }
+    assert!(node.load_record("kept").await.is_some());
+    let events = listener.0.lock().unwrap().clone();
+    assert!(matches!(events[..], [StoreHealthEvent::WritesLost { since, .. }] if since == saved_at), "{events:?}");
 }
