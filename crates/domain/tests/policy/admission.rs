@@ -148,8 +148,6 @@ fn checks_apply_in_order_of_precedence() {
     case.delivery.stop_request = None;
     assert_eq!(case.decide(), AdmissionVerdict::Stop(StopRequest::Supersede { by_version: 3 }));
     case.newest_version = 2;
-    assert_eq!(case.decide(), AdmissionVerdict::Expire);
-    case.delivery.expires_at = NOW.plus(seconds(3_600));
     assert_eq!(case.decide(), suppress_verdict(ReasonCode::RecipientBlocked));
     case.is_blocked = false;
     assert_eq!(case.decide(), suppression_entry_verdict(ReasonCode::BouncedBefore));
@@ -161,6 +159,8 @@ fn checks_apply_in_order_of_precedence() {
     case.rules.defaults = ChannelToggles { all: Some(false), ..ChannelToggles::default() };
     assert_eq!(case.decide(), suppress_verdict(ReasonCode::NotAskedFor));
     case.rules.defaults = ChannelToggles::default();
+    assert_eq!(case.decide(), AdmissionVerdict::Expire);
+    case.delivery.expires_at = NOW.plus(seconds(3_600));
     assert_eq!(case.decide(), AdmissionVerdict::Defer { until: NOW.plus(seconds(5)), reason: DeferReason::Paused });
     case.rules.pause_exempt = true;
     // 2023-11-14T22:14:20Z.

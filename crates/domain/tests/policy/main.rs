@@ -28,6 +28,7 @@ mod reasons;
 mod receipts;
 mod redrive;
 mod released_preferences;
+mod replay;
 mod reports;
 mod restore_hold;
 mod schedule;

@@ -19,7 +19,7 @@ use super::fixtures::{ACCEPTED_AT, action, claim_ref, class, new_delivery, outco
 
 /// An operation in the model. It is applied only if the current state allows it.
 #[derive(Clone, Debug)]
-enum DeliveryOperation {
+pub(crate) enum DeliveryOperation {
     Claim,
     /// Calls the provider and gets the outcome at this index of `outcomes()`.
     Call(usize),
@@ -43,7 +43,7 @@ enum DeliveryOperation {
     Wait(u32),
 }
 
-fn operations() -> impl Strategy<Value = Vec<DeliveryOperation>> {
+pub(crate) fn operations(max_count: usize) -> impl Strategy<Value = Vec<DeliveryOperation>> {
     let operation = prop_oneof![
         12 => Just(DeliveryOperation::Claim),
         12 => (0..outcomes().len()).prop_map(DeliveryOperation::Call),
@@ -64,18 +64,19 @@ fn operations() -> impl Strategy<Value = Vec<DeliveryOperation>> {
         1 => any::<bool>().prop_map(DeliveryOperation::Resolve),
         6 => (1u32..600_000).prop_map(DeliveryOperation::Wait),
     ];
-    prop::collection::vec(operation, 1..120)
+    prop::collection::vec(operation, 1..max_count)
 }
 
 /// A model of one delivery as stored and as processed by a worker, together with what the provider saw.
-struct DeliveryModel {
+#[derive(Clone)]
+pub(crate) struct DeliveryModel {
     class: Class,
-    delivery: Delivery,
-    now: UnixMs,
+    pub delivery: Delivery,
+    pub now: UnixMs,
     jitter: u64,
     duplicate_protection: DuplicateProtection,
     expects_receipts: bool,
-    fence: u64,
+    pub fence: u64,
     action_count: u32,
     /// Calls that may have had an effect since the last operator action.
     effect_count: u32,
@@ -91,7 +92,7 @@ struct DeliveryModel {
 }
 
 impl DeliveryModel {
-    fn new(order: SendOrder, jitter: u64, protection: DuplicateProtection, expects_receipts: bool) -> Self {
+    pub fn new(order: SendOrder, jitter: u64, protection: DuplicateProtection, expects_receipts: bool) -> Self {
         let class = class(order);
         Self {
             delivery: new_delivery(&class),
@@ -110,7 +111,7 @@ impl DeliveryModel {
         }
     }
 
-    fn apply(&mut self, operation: &DeliveryOperation) {
+    pub fn apply(&mut self, operation: &DeliveryOperation) {
         match operation {
             DeliveryOperation::Wait(millis) => self.now = self.now.plus(Duration::from_millis(u64::from(*millis))),
             DeliveryOperation::Claim => self.claim(),
@@ -382,7 +383,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn at_least_once_invariants_hold(steps in operations(), jitter: u64, protection in duplicate_protections(), expects_receipts: bool) {
+    fn at_least_once_invariants_hold(steps in operations(120), jitter: u64, protection in duplicate_protections(), expects_receipts: bool) {
         let mut model = DeliveryModel::new(SendOrder::SendThenRecord, jitter, protection, expects_receipts);
         for operation in &steps {
             model.apply(operation);
@@ -390,7 +391,7 @@ proptest! {
     }
 
     #[test]
-    fn at_most_once_has_at_most_one_effect(steps in operations(), jitter: u64, expects_receipts: bool) {
+    fn at_most_once_has_at_most_one_effect(steps in operations(120), jitter: u64, expects_receipts: bool) {
         let mut model = DeliveryModel::new(SendOrder::RecordThenSend, jitter, DuplicateProtection::None, expects_receipts);
         for operation in &steps {
             model.apply(operation);
@@ -400,7 +401,7 @@ proptest! {
 
     /// A delivery that keeps being processed always ends; none is lost or stuck.
     #[test]
-    fn every_delivery_reaches_a_final_state(steps in operations(), jitter: u64, at_most_once: bool, outcome_index in 0usize..10) {
+    fn every_delivery_reaches_a_final_state(steps in operations(120), jitter: u64, at_most_once: bool, outcome_index in 0usize..10) {
         let order = if at_most_once { SendOrder::RecordThenSend } else { SendOrder::SendThenRecord };
         let mut model = DeliveryModel::new(order, jitter, DuplicateProtection::None, false);
         for operation in &steps {
