@@ -40,7 +40,11 @@ impl RedisLoss {
 
     #[must_use]
     pub fn describe_start(&self) -> String {
-        if self.since == UnixMs(0) { "an unknown time".to_owned() } else { self.since.to_rfc3339() }
+        if self.since == UnixMs(0) {
+            "an unknown time".to_owned()
+        } else {
+            format!("about {}", self.since.to_rfc3339())
+        }
     }
 
     #[must_use]
@@ -48,7 +52,7 @@ impl RedisLoss {
         let since = self.describe_start();
         let hold = if self.needs_hold() { ", and put the deliveries that were due on hold" } else { "" };
         format!(
-            "Redis lost its writes from about {since} until it failed, at {} or later. Nodes take back what Postgres \
+            "Redis lost its writes from {since} until it failed, at {} or later. Nodes take back what Postgres \
              has{hold}. Older broadcasts are paused, and older login codes are void. A message that had not moved to \
              Postgres yet may be sent again, and an opt-out that had not been copied there is gone. See \
              docs/restore.md#redis-went-back.",

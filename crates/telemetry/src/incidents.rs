@@ -62,7 +62,7 @@ struct TrackedLoss {
 impl TrackedLoss {
     fn describe(&self) -> String {
         format!(
-            "The store has lost acknowledged writes from about {} until {}. Messages, cancellations and opt-outs from \
+            "The store has lost acknowledged writes from {} until {}. Messages, cancellations and opt-outs from \
              that period may be gone, so repeat those requests. See docs/restore.md#redis-went-back.",
             self.period.describe_start(),
             self.period.until.to_rfc3339()

@@ -358,6 +358,29 @@ fn store_health_events_are_counted() {
 }
 
 #[test]
+fn a_loss_that_continues_is_one_incident_and_a_later_one_is_another() {
+    let recorder = test_recorder();
+    let incident_count_after = |since_s: i64, until_s: i64| {
+        let (since, until) = (UnixMs(since_s * 1_000), UnixMs(until_s * 1_000));
+        recorder.report(StoreHealthEvent::WritesLost {
+            shard: 0,
+            since,
+            until,
+            missing_writes: 1,
+            lost_notifications: vec![],
+        });
+        recorder.local_incidents().len()
+    };
+    assert_eq!([(100, 110), (115, 130), (90, 200)].map(|(since, until)| incident_count_after(since, until)), [1; 3]);
+    assert!(recorder.local_incidents()[0].summary.contains(&format!(
+        "{} until {}",
+        UnixMs(90_000).to_rfc3339(),
+        UnixMs(200_000).to_rfc3339()
+    )));
+    assert_eq!(incident_count_after(400, 410), 2);
+}
+
+#[test]
 fn queue_depths_are_exported_as_gauges_and_removed_lanes_are_dropped() {
     let recorder = test_recorder();
     let lane_depth = |provider: &str, due_count, oldest_due_at| LaneDepth {
