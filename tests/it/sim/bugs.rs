@@ -128,8 +128,12 @@ pub enum Bug {
     MarkWithoutFence,
     /// Does not notice that a delivery was cancelled while it waited in its page.
     CancellationUnseenInPage,
-    /// Keeps a page, with the consent that was read for it, however long it waits.
-    PageNeverReleased,
+    /// Asks whether a call may start before it waits for a connection, instead of afterwards.
+    CommitBeforeConnecting,
+    /// Replays a settle whenever its revision is higher than the stored one.
+    ReplayComparesRevisions,
+    /// Ends a step for a missing profile without confirming a write.
+    ProfileNotConfirmed,
 }
 
 impl Bug {

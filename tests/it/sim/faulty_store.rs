@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::history_status::RedisLoss;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::{CapStore, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
@@ -325,7 +326,6 @@ impl DeliveryStore for FaultyStore {
                 }
             }
         }
-        self.world.observations().ledger.lapsed.extend(batch.iter().map(|request| request.next.id));
         self.write_deliveries(ended_ids(batch.iter().map(|request| &request.next)), self.inner.reclaim(batch)).await
     }
 
@@ -361,6 +361,11 @@ impl DeliveryStore for FaultyStore {
             return Err(StoreError::Unavailable("the primary is unavailable".into()));
         }
         self.with_faults(self.replicated(self.inner.wait_until_durable())).await
+    }
+
+    async fn confirm_profiles(&self, _: &Owner, recipients: &[&str]) -> Vec<Result<Option<RedisLoss>, StoreError>> {
+        let result = if self.bug == Some(Bug::ProfileNotConfirmed) { Ok(()) } else { self.wait_until_durable().await };
+        vec![result.map(|()| None); recipients.len()]
     }
 
     async fn get_tombstone(&self, id: NotificationId) -> Result<Option<Tombstone>, StoreError> {

@@ -4,9 +4,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use belfry_core::ports::pauses::PauseStore as _;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::store_format::StoreFormat;
+use belfry_domain::pause::PauseTarget;
 use belfry_domain::{ChannelKind, Delivery, State};
+use belfry_store_contract::samples::global_pause;
 use belfry_test_support::size::sized;
 
 use super::accept_path::{Intent, RECIPIENT_KEY_PREFIX};
@@ -94,7 +97,9 @@ impl Event {
     fn grace_period(self) -> Option<Duration> {
         match self {
             Self::Crash | Self::Suspension { .. } => None,
-            Self::Cancellation(Trouble::SlowResponses) => Some(max_time_after_turn(RESPONSE_TIME + EXTRA_RESPONSE_TIME)),
+            Self::Cancellation(Trouble::SlowResponses) => {
+                Some(max_time_after_turn(RESPONSE_TIME + EXTRA_RESPONSE_TIME))
+            }
             Self::Cancellation(_) | Self::Block(_) => Some(MAX_DATA_AGE),
         }
     }
@@ -208,13 +213,30 @@ fn random_faults_in_a_backlog_violate_no_guarantee() {
     }
 }
 
+/// After the crash, a pause holds the page's deliveries until they expire.
+#[test]
+fn a_crash_inside_a_page_hides_no_miss() {
+    let mut run = SimRun::new(backlog_plan(1, None, 1));
+    run.classes.values_mut().for_each(|class| class.expiry = Duration::from_secs(30));
+    let handle = run.clone_handle();
+    let crash_and_pause = async move {
+        Event::Crash.happen(handle.clone_handle(), BACKLOG_DUE_AFTER + Duration::from_millis(150)).await;
+        expect_ready(handle.store.save_pause(&global_pause(PauseTarget::Channel(ChannelKind::Email))));
+    };
+    run.world.sim.spawn(WORLD, Box::pin(crash_and_pause));
+    assert!(run.run_to_completion());
+    let has_lapsed = |delivery: &&Delivery| delivery.state == State::Expired && delivery.expired_leases > 0;
+    assert!(deliveries(&run).iter().filter(has_lapsed).count() > MAX_UNKNOWN_AFTER_CRASH);
+    assert_eq!(super::misses::violations(&run), Vec::<String>::new());
+}
+
 #[test]
 fn every_injected_bug_is_found() {
     for (bug, event) in [
         (Bug::PageMarkedAtClaim, Event::Crash),
         (Bug::MarkWithoutFence, Event::Suspension { stops_clock: true }),
         (Bug::CancellationUnseenInPage, Event::Cancellation(Trouble::SlowResponses)),
-        (Bug::PageNeverReleased, Event::Block(Trouble::SlowResponses)),
+        (Bug::CommitBeforeConnecting, Event::Block(Trouble::StalledConnections)),
     ] {
         let is_found = |seed| Event::for_seed(seed) == event && !run_seed(seed, Some(bug)).is_empty();
         bug.find_seed(DEFAULT_SEED_COUNT, is_found);

@@ -184,10 +184,11 @@ impl Provider for ScriptedProvider {
             return outcome;
         }
         let no_connections_until = self.world.observations().no_connections_until;
+        let is_committed = self.bug == Some(Bug::CommitBeforeConnecting) && call.commit().is_ok();
         if sim.now() < no_connections_until {
             sim.sleep_until(no_connections_until).await;
         }
-        if call.commit().is_err() {
+        if !is_committed && call.commit().is_err() {
             return Outcome::NotAccepted { retry_after: None, reason: Reason::new(ReasonCode::LeaseLost) };
         }
         self.world.observations().ledger.last_call_at.insert(outgoing.delivery, sim.now());

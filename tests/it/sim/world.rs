@@ -209,13 +209,7 @@ impl Clock for NodeRuntime {
         self.world.sim.now() - self.world.sim.clock_lag(self.node)
     }
 
-    async fn sleep_until(&self, mut until: MonotonicTime) {
-        // A claim's wait for its turn lasts one second from its request.
-        let is_about_a_second = (900..=1_000).contains(&until.saturating_sub(self.monotonic()).as_millis());
-        let has_bug = |observed: &Observations| observed.bug == Some(Bug::PageNeverReleased) && observed.call_count > 0;
-        if is_about_a_second && has_bug(&self.world.observations()) {
-            until += Duration::from_secs(10);
-        }
+    async fn sleep_until(&self, until: MonotonicTime) {
         while self.monotonic() < until {
             self.world.sim.sleep_until(until.saturating_add(self.world.sim.clock_lag(self.node))).await;
         }

@@ -70,8 +70,6 @@ pub struct Ledger {
     pub blocked_at: BTreeMap<String, MonotonicTime>,
     /// When a request last left for the provider.
     pub last_call_at: BTreeMap<DeliveryId, MonotonicTime>,
-    /// Deliveries whose worker lost its claim.
-    pub lapsed: BTreeSet<DeliveryId>,
     pub last_read_at: BTreeMap<(NodeId, DeliveryId), MonotonicTime>,
     pub final_writes: BTreeMap<DeliveryId, FinalWrite>,
     pub record_writes: BTreeMap<RecordVersion, Write>,

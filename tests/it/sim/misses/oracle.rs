@@ -27,6 +27,8 @@ pub type Violation = (Rule, String);
 pub enum Fate {
     NotRequired,
     Reached,
+    /// It arrived, but only an expired lease says that it may have, so it may be reported as missed.
+    ReachedDuringCrash,
     NotWanted,
     /// It was cancelled or blocked while a node was ending it, so either may have come first.
     WithdrawnWhileEnding,
@@ -58,7 +60,9 @@ pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
         return Fate::NotRequired;
     }
     if observed.received_messages.iter().any(|message| message.delivery == delivery.id) {
-        return Fate::Reached;
+        let has_only_lapsed =
+            delivery.expired_leases > 0 && delivery.unknown_outcomes == 0 && !delivery.possibly_reached;
+        return if has_only_lapsed { Fate::ReachedDuringCrash } else { Fate::Reached };
     }
     let final_write = ledger.final_writes.get(&delivery.id);
     let blocked_at = record.notification.recipient.as_ref().and_then(|recipient| ledger.blocked_at.get(recipient));
@@ -69,8 +73,8 @@ pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
             _ => return Fate::NotWanted,
         }
     }
-    let is_recorded_as_unknown = delivery.has_ended() && (delivery.maybe_sent || delivery.state == State::Unknown);
-    if is_recorded_as_unknown && (ledger.last_call_at.contains_key(&delivery.id) || ledger.lapsed.contains(&delivery.id)) {
+    // An expired lease is not enough, because most of the claims that a crash ends have had no call.
+    if delivery.state == State::Unknown || delivery.has_ended() && delivery.unknown_outcomes > 0 {
         Fate::Unknown
     } else if final_write.is_some_and(|last| last.write.was_interrupted(&world.sim)) {
         Fate::MissedDuringCrash

@@ -122,3 +122,10 @@ fn random_splits_violate_no_guarantee() {
     }
     assert!(failures.is_empty(), "replay with BELFRY_SIM_SEED: {failures:#?}");
 }
+
+#[test]
+fn every_injected_bug_is_found() {
+    for bug in [Bug::ReplayComparesRevisions, Bug::ProfileNotConfirmed] {
+        bug.find_seed(DEFAULT_SEED_COUNT, |seed| !run_seed(seed, Some(bug)).is_empty());
+    }
+}

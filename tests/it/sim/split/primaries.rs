@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{ClaimToken, DeliveryStore as _, SettleRequest, WriteResult};
+use belfry_domain::replay::{Holder, replay_settle};
 use belfry_domain::{Delivery, DeliveryId, State};
 use belfry_store_sqlite::SqliteStore;
 use rusqlite::types::Value;
 
+use crate::sim::bugs::Bug;
 use crate::sim::faulty_store::FaultyStore;
 use crate::sim::scenario::SimRun;
 use crate::sim::workflows::cluster::expect_ready;
@@ -102,8 +104,18 @@ impl OldPrimary {
         let new_primary = &*new_side.store;
         for settle in self.settles.values().filter(|settle| !matches!(settle.next.state, State::Sending { .. })) {
             let Some(stored) = expect_ready(new_primary.load(vec![settle.next.id])).pop() else { continue };
-            if settle.next.rev > stored.rev {
-                overwrite(new_primary, &stored, Delivery::clone(&settle.next));
+            let holder = match holder(new_primary, stored.id) {
+                None => Holder::Nobody,
+                Some(token) if token == settle.token => Holder::SameClaim,
+                Some(_) => Holder::OtherClaim,
+            };
+            let next = if new_side.plan.bug == Some(Bug::ReplayComparesRevisions) {
+                (settle.next.rev > stored.rev).then(|| Delivery::clone(&settle.next))
+            } else {
+                replay_settle(&stored, holder, &settle.next)
+            };
+            if let Some(next) = next {
+                overwrite(new_primary, &stored, next);
             }
         }
     }
