@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use belfry_test_support::smtp_stub::{SmtpAction, SmtpScript, SmtpStage, SmtpStub};
-use belfry_test_support::wait::wait_until;
+use belfry_test_support::wait::{wait_elapsed, wait_until};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -15,6 +15,7 @@ use crate::server::{LiveServer, on_both_stores};
 const CONFIG: &str = "[http]\npublic_url = 'https://notify.example.com'\n\
     [classes.offers]\nguarantee = 'at_least_once'\nunsubscribe = true\non_address_change = 'follow'\n\
     [classes.capped]\nguarantee = 'at_least_once'\non_address_change = 'follow'\ncaps = ['one']\n\
+    [classes.brief]\nguarantee = 'at_least_once'\non_address_change = 'follow'\nexpiry = '1s'\n\
     [caps.one]\nper = 'address'\nlimit = 1\nwindow = '1d'\non_limit = 'suppress'\n";
 const OLD: &str = "ann@old.example.com";
 const NEW: &str = "ann@new.example.com";
@@ -121,6 +122,20 @@ fn the_suppressions_and_caps_of_the_new_address_apply_and_not_those_of_the_old()
         }
         assert_eq!(outbox(server, NEW).len(), 1);
     });
+}
+
+#[test]
+fn a_message_that_expires_is_not_judged_by_the_address_that_it_would_have_left() {
+    let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
+    set_email(&server, OLD);
+    let id = while_paused(&server, || {
+        let id = server.send("1", &statement("brief"));
+        suppress(&server, OLD);
+        set_email(&server, NEW);
+        wait_elapsed(Duration::from_secs(1));
+        id
+    });
+    assert_eq!(server.wait_until_terminal(&id)["state"], "expired");
 }
 
 #[test]

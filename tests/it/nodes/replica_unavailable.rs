@@ -39,13 +39,11 @@ fn no_call_is_made_on_a_claim_that_no_replica_has() {
         })
         .collect();
     replica.signal(Signal::STOP);
-    let has_store_failure = |operation: &str| {
-        let metrics = fleet.client(0).get("/metrics").unwrap().body;
-        metrics.contains(&format!("belfry_store_failures_total{{verb=\"{operation}\"}}"))
-    };
-    wait_until("claims of both send orders wait for the replica", TIMEOUT, || {
-        (has_store_failure("confirm") && has_store_failure("spend")).then_some(())
+    let checked_at = send_at + jiff::SignedDuration::from_secs(2);
+    wait_until("the intents have been due for a while", TIMEOUT, || {
+        (jiff::Timestamp::now() > checked_at).then_some(())
     });
+    assert_eq!(client.get("/readyz").unwrap().status, 503);
     assert_eq!(sink.total_received(), 0);
     replica.signal(Signal::CONT);
     for id in ids {

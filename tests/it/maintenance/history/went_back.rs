@@ -142,6 +142,30 @@ fn events_cancellations_withdrawals_and_erasures_outlast_a_failover_behind_pgbou
 }
 
 #[test]
+fn a_former_primary_that_still_accepts_writes_is_not_used() {
+    let mut app = Installation::start();
+    let standby = app.postgres.start_standby();
+    let url = format!("postgres://postgres@127.0.0.1:{},127.0.0.1:{}/postgres", app.postgres.port(), standby.port());
+    app.start_invoices(&url);
+    standby.cut_replication(&app.postgres);
+    standby.sql("SELECT pg_promote()");
+    let read_size = "SELECT count(*) FROM belfry_items";
+    let old_size = app.postgres.sql(read_size);
+
+    app.server.restart(&format!("[history]\nurl = '{url}'\nrecords = true\nmove_after = '1h'\n{CHANNELS}"));
+    let trigger_path = app.invoice("ann");
+    app.wait_for_run("ann", "waiting");
+    assert_eq!(app.postgres.sql(read_size), old_size);
+    assert_ne!(standby.sql(read_size), old_size);
+
+    drop(standby);
+    wait_until("the node refuses the former primary", TIMEOUT, || {
+        app.server.get("/readyz?verbose").to_string().contains("former primary").then_some(())
+    });
+    assert_eq!(app.status("GET", &trigger_path, None), 503);
+}
+
+#[test]
 fn without_records_erased_rows_are_deleted_again_even_after_a_key_rotation() {
     let mut app = Installation::start();
     let standby = app.postgres.start_standby();
