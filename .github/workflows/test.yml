@@ -31,6 +31,7 @@ jobs:
           - languages
           - network
           - operations
+          - partitions
           - recovery
           - simulation
           - stores

@@ -12,10 +12,12 @@ runs:
         sudo rm -rf /usr/local/lib/android /usr/local/.ghcup /usr/share/dotnet /usr/share/swift
         df -h /
     # --init reaps the processes that the crash tests orphan. Chromium needs more shared memory than the default, and
-    # RabbitMQ allocates memory in proportion to the limit on open files.
+    # RabbitMQ allocates memory in proportion to the limit on open files. The group `partitions` needs the two
+    # capabilities for its network namespaces.
     - name: Start the container
       shell: bash
       run: |
         docker build --tag belfry-ci "$GITHUB_ACTION_PATH"
         docker run --detach --name debian --init --shm-size 2g --ulimit nofile=65536 \
+          --cap-add SYS_ADMIN --cap-add NET_ADMIN \
           --volume "$GITHUB_WORKSPACE:/belfry" belfry-ci sleep infinity

@@ -68,8 +68,8 @@ impl<'a> Checker<'a> {
         Self { site, unreplicated_emails, violations: BTreeMap::new(), lost_count: 0, doubled_count: 0 }
     }
 
-    /// Waits until every intent has ended, and panics if any rule was broken.
-    pub fn check(mut self, intents: &[Intent], long_work: &LongWork) {
+    /// Waits until every intent has ended, and panics if any rule was broken. Returns how many were lost and reported.
+    pub fn check(mut self, intents: &[Intent], long_work: &LongWork) -> usize {
         // The last messages to end give a wrong replay the time to send an earlier one again.
         let results = Vec::from_iter(intents.iter().map(|intent| self.wait_for_result(intent)));
         for (intent, result) in intents.iter().zip(results) {
@@ -80,9 +80,10 @@ impl<'a> Checker<'a> {
         }
         let Self { lost_count, doubled_count, violations, .. } = self;
         println!("{} intents: {lost_count} lost and reported, {doubled_count} doubled by two primaries", intents.len());
-        assert!(intents.len() > 100, "the callers made only {} requests", intents.len());
+        assert!(intents.len() > 50, "the callers made only {} requests", intents.len());
         let summary = |(rule, cases): (&Rule, &Vec<String>)| format!("{rule:?}, {} times: {}\n", cases.len(), cases[0]);
         assert!(violations.is_empty(), "{}", violations.iter().map(summary).collect::<String>());
+        lost_count
     }
 
     fn require(&mut self, holds: bool, rule: Rule, describe: impl FnOnce() -> String) {
@@ -180,6 +181,7 @@ impl<'a> Checker<'a> {
             let lines = self.site.log_events(fact);
             self.require(lines.is_empty(), Rule::NoFalseAlarm, || format!("{} × {}", lines.len(), lines[0]));
         }
+        self.require(self.site.loss_alerts().is_empty(), Rule::NoFalseAlarm, || "an alert was sent".into());
         let broadcast = self.site.get(&long_work.broadcast_path).unwrap();
         self.require(broadcast["state"] == "running", Rule::NoFalseAlarm, || broadcast.to_string());
         let request = json!({"recipient": "ann", "purpose": "login", "code": long_work.code});

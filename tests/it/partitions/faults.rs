@@ -75,26 +75,21 @@ impl<'a> Faults<'a> {
         let node = self.choose(NODE_COUNT);
         let other_node = (node + 1) % NODE_COUNT;
         let mut others: Vec<Host> = redis.servers.iter().map(|server| server.host.clone()).collect();
-        let mut isolated = Vec::new();
-        match fault {
-            Fault::Split => {
-                isolated.extend([others.remove(primary), nodes[node].host.clone()]);
-                others.push(nodes[other_node].host.clone());
-            }
-            Fault::IsolatedPrimary => isolated.push(others.remove(primary)),
+        // A write is replicated just after it is acknowledged, so the period begins a little before the cut.
+        let first_email = self.site.sink.total_received().saturating_sub(2);
+        let cut = match fault {
+            Fault::Split => self.site.split(primary, node),
+            Fault::IsolatedPrimary => Cut::between(&[others.remove(primary)], &others),
             Fault::IsolatedReplica => {
                 let replicas = Vec::from_iter((0..others.len()).filter(|index| !primaries.contains(index)));
-                isolated.push(others.remove(replicas[self.choose(replicas.len())]));
+                Cut::between(&[others.remove(replicas[self.choose(replicas.len())])], &others)
             }
-            Fault::IsolatedNode => isolated.push(nodes[node].host.clone()),
+            Fault::IsolatedNode => Cut::between(&[nodes[node].host.clone()], &others),
             Fault::PlannedFailover => {
                 redis.request_failover();
                 return redis.wait_for_failover(primary);
             }
-        }
-        // A write is replicated just after it is acknowledged, so the period begins a little before the cut.
-        let first_email = self.site.sink.total_received().saturating_sub(2);
-        let cut = Cut::between(&isolated, &others);
+        };
         if matches!(fault, Fault::Split | Fault::IsolatedPrimary) {
             wait_elapsed(MAX_UNREPLICATED_TIME);
             self.unreplicated_emails.push(first_email..self.site.sink.total_received());

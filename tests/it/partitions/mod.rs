@@ -3,6 +3,7 @@
 //! `BELFRY_STORM_SEED` chooses other faults and requests, and `BELFRY_TEST_PROGRAM` the program that the nodes run.
 
 mod callers;
+mod cases;
 mod checker;
 mod faults;
 mod network;

@@ -10,7 +10,7 @@ use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::wait::wait_until;
 use serde_json::Value;
 
-use super::network::{Host, Network};
+use super::network::{Cut, Host, Network};
 use super::redis::{Redis, Topology};
 use crate::kill::http::{Client, RawResponse};
 use crate::kill::server::{Server, ServerDir};
@@ -23,6 +23,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Makes a primary without a replica refuse writes, as `docs/redis.md` recommends.
 const MIN_REPLICAS_SETTINGS: &str = "min-replicas-to-write 1\nmin-replicas-max-lag 2";
 
+const NODE_CONFIG: &str =
+    "[log]\nformat = 'json'\n[alerts]\ninterval = '1s'\nto.ops = { provider = 'main', address = 'ops@example.com' }\n";
 const WORKFLOW: &str = r#"
 class = "marketing"
 steps = [{ name = "wait", delay = "2s" }, { name = "offer", send = { channels = ["email"], template = "offer" } }]
@@ -50,7 +52,7 @@ pub struct Node {
 impl Node {
     fn start(host: Host, store_config: &str, sink: &SmtpSink) -> Self {
         let relay = host.run(|| sink.add_listener().address);
-        let directory = ServerDir::with_store(store_config, relay, "[log]\nformat = \"json\"\n");
+        let directory = ServerDir::with_store(store_config, relay, NODE_CONFIG);
         let write = |path: &str, text: &str| {
             let path = directory.folder().join(path);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -59,17 +61,19 @@ impl Node {
         // With few connections, claims wait for each other.
         let config = fs::read_to_string(directory.folder().join("belfry.toml")).unwrap();
         write("belfry.toml", &config.replace("kind = \"smtp\"\n", "kind = \"smtp\"\nconnections = 2\n"));
+        write("keys", &"5f".repeat(32));
         write("workflows/offer.toml", WORKFLOW);
+        write("workflows/late-offer.toml", &WORKFLOW.replace("2s", "40s"));
         write("templates/offer/meta.toml", TEMPLATE_META);
         write("templates/offer/subject.txt", "{{ name }}");
         write("templates/offer/text.txt", "Everything must go.");
-        Self { server: host.run(|| directory.start_program(&program(), &[])), host, directory }
+        Self { server: host.run(|| directory.start_program(&program(), &["--output", "json"])), host, directory }
     }
 
     pub fn restart(self) -> Self {
         let Self { server, host, directory } = self;
         server.kill();
-        Self { server: host.run(|| directory.start_program(&program(), &[])), host, directory }
+        Self { server: host.run(|| directory.start_program(&program(), &["--output", "json"])), host, directory }
     }
 
     pub fn request(&self, send: impl FnOnce(&mut Client) -> io::Result<RawResponse> + Send) -> Option<RawResponse> {
@@ -93,7 +97,8 @@ pub struct Site {
     pub redis: Redis,
     pub durability: Durability,
     pub sink: SmtpSink,
-    _postgres: PostgresServer,
+    postgres: PostgresServer,
+    database_host: Host,
     _network: Network,
 }
 
@@ -107,14 +112,14 @@ impl Site {
         let postgres = database_host.run(|| PostgresServer::start_with("listen_addresses = '*'", &access));
         let store_config = format!(
             "[store]\nkind = 'redis'\n[store.redis]\nurl = '{}'\ndurability = '{}'\n\
-             [history]\nurl = '{}'\nrecords = true\n",
+             [history]\nurl = '{}'\nrecords = true\n[encryption]\nkeys_file = 'keys'\n",
             redis.url(),
             if durability == Durability::OneReplica { "replicas:1" } else { "ack" },
             postgres.url().replace("127.0.0.1", &database_host.address.to_string()),
         );
         let sink = database_host.run(SmtpSink::start);
         let nodes = Vec::from_iter((0..NODE_COUNT).map(|_| Node::start(network.add_host(), &store_config, &sink)));
-        let site = Self { nodes, redis, durability, sink, _postgres: postgres, _network: network };
+        let site = Self { nodes, redis, durability, sink, postgres, database_host, _network: network };
         site.wait_until_ready();
         site
     }
@@ -146,6 +151,23 @@ impl Site {
         let response = self.request(first_node, |client| client.post(path, key, body));
         assert!(response.status < 300, "{path}: {response:?}");
         response.json()
+    }
+
+    /// Cuts a primary and a node off from the other Redis servers and the other node.
+    pub fn split(&self, primary: usize, node: usize) -> Cut {
+        let mut others = Vec::from_iter(self.redis.servers.iter().map(|server| server.host.clone()));
+        let isolated = [others.remove(primary), self.nodes[node].host.clone()];
+        others.push(self.nodes[(node + 1) % NODE_COUNT].host.clone());
+        Cut::between(&isolated, &others)
+    }
+
+    pub fn run_sql(&self, statements: &str) {
+        self.database_host.run(|| self.postgres.sql(statements));
+    }
+
+    /// Returns the subjects of the alerts about lost writes.
+    pub fn loss_alerts(&self) -> Vec<String> {
+        self.sink.arrival_order().into_iter().filter(|subject| subject.contains("store_went_back")).collect()
     }
 
     /// Returns both nodes' log lines with this event name.
