@@ -48,7 +48,7 @@ use executor::SplitMix64;
 use scenario::{RunPlan, SimRun};
 
 /// Seeds at the default size. They must find every injected bug.
-const DEFAULT_SEED_COUNT: u64 = 30;
+const DEFAULT_SEED_COUNT: u64 = 50;
 
 fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()

@@ -27,7 +27,7 @@ use crate::sim::bugs::Bug;
 use crate::sim::executor::WORLD;
 use crate::sim::scenario::{SimRun, owner};
 
-const DEFAULT_SEED_COUNT: u64 = 16;
+const DEFAULT_SEED_COUNT: u64 = 26;
 const TRIGGER_TIME: Duration = Duration::from_secs(2);
 const PAYMENT_TIMEOUT: Duration = Duration::from_secs(2);
 
