@@ -112,7 +112,7 @@ impl DeliveryStore for RedisStore {
         try_join_all(keys.iter().map(|key| self.client.wait_durable_at(key))).await.map(drop)
     }
 
-    async fn confirm_profiles(&self, owner: &Owner, recipients: &[&str]) -> Vec<Result<Option<RedisLoss>>> {
+    async fn confirm_profiles(&self, owner: &Owner, recipients: &[&str]) -> Vec<Result<Vec<RedisLoss>>> {
         let shard_of = |recipient: &&str| self.key_names.shard_of_digest(&recipient_digest(owner, recipient));
         let shards = BTreeSet::from_iter(recipients.iter().map(shard_of));
         let confirmations = shards.into_iter().map(|shard| async move { (shard, self.confirm_shard(shard).await) });

@@ -81,19 +81,22 @@ impl RedisStore {
             .map(drop)
     }
 
-    /// Makes a durable write on the shard. Returns the period in which it may have lost writes that a run has outlived.
-    pub(super) async fn confirm_shard(&self, shard: u16) -> Result<Option<RedisLoss>> {
+    /// Makes a durable write on the shard. Returns the periods in which it may have lost writes that a run has outlived.
+    pub(super) async fn confirm_shard(&self, shard: u16) -> Result<Vec<RedisLoss>> {
         self.write_probe(shard, WaitFor::Durable).await?;
         // One server without history loses a trigger together with its profiles.
         let has_runs_elsewhere = self.client.is_cluster() || self.has_history.load(Ordering::SeqCst);
         if self.client.waits_for_replicas() || !has_runs_elsewhere {
-            return Ok(None);
+            return Ok(Vec::new());
         }
-        let era = self.shards[usize::from(shard)].era().unwrap_or_default();
-        Ok(Fork::of_era(&era).zip(era_start(&era)).map(|(fork, started_at)| {
-            let last_lost_write = self.loss_gate.last_loss().map_or(started_at, |loss| loss.until.max(started_at));
-            RedisLoss { since: fork.at, until: last_lost_write.plus(OLD_PRIMARY_MARGIN) }
-        }))
+        let to_loss = |era: &String| {
+            Some(RedisLoss { since: Fork::of_era(era)?.at, until: era_start(era)?.plus(OLD_PRIMARY_MARGIN) })
+        };
+        let mut losses = Vec::from_iter(self.inspect_shard(shard).await?.eras.iter().filter_map(to_loss));
+        if let Some((latest, detected)) = losses.last_mut().zip(self.loss_gate.last_loss()) {
+            latest.until = latest.until.max(detected.until.plus(OLD_PRIMARY_MARGIN));
+        }
+        Ok(losses)
     }
 
     /// Whether the last check, about a second ago, found that this node can write.

@@ -31,6 +31,8 @@ pub(super) struct ShardInspection {
     pub era: String,
     /// Human-readable descriptions of past data losses, oldest first.
     pub losses: Vec<String>,
+    /// The names of the latest eras, oldest first.
+    pub eras: Vec<String>,
     /// The server's id recorded at the shard's last check (empty if there was none), and the current one.
     previous_run_id: String,
     run_id: String,
@@ -252,7 +254,7 @@ impl RedisStore {
     /// Reads a shard's sequence number, era, past losses and server run ids.
     pub(super) async fn inspect_shard(&self, shard: u16) -> Result<ShardInspection> {
         let reply = self.run_recovery_script(shard, &self.scripts.inspect_shard, Vec::new(), Vec::new()).await?;
-        let [sequence, era, losses, previous_run_id, run_id, position, mirror_clock] =
+        let [sequence, era, losses, previous_run_id, run_id, position, mirror_clock, eras] =
             reply.try_into().map_err(|_| corrupt("a script reply"))?;
         let (previous_run_id, mut run_id) = (replies::into_string(previous_run_id)?, replies::into_string(run_id)?);
         if run_id.is_empty() {
@@ -266,6 +268,7 @@ impl RedisStore {
             sequence: u64::try_from(replies::parse_i64(&sequence)?).unwrap_or(0),
             era: replies::into_string(era)?,
             losses: replies::into_list(losses)?.into_iter().map(replies::into_string).collect::<Result<_>>()?,
+            eras: replies::into_list(eras)?.into_iter().map(replies::into_string).collect::<Result<_>>()?,
             previous_run_id,
             run_id,
         })

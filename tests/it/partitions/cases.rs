@@ -128,6 +128,7 @@ fn a_run_whose_profile_a_failover_lost_fails_and_can_be_redriven() {
     });
     assert_eq!([&run["state"], &run["error"]["code"]], ["failed", "restored"], "{run}");
     site.request(0, |client| client.put_json("/v1/recipients/ann", &json!({"email": address("ann")})));
-    site.post(0, &format!("/v1/runs/{}/redrive", run["id"].as_str().unwrap()), "redrive", &json!({}));
+    let redrive_path = format!("/v1/runs/{}/redrive", run["id"].as_str().unwrap());
+    assert_eq!(site.request(0, |client| client.post(&redrive_path, "redrive", &json!({}))).status, 204);
     wait_until("the email arrives", TIMEOUT, || (site.sink.received_count("ann") == 1).then_some(()));
 }

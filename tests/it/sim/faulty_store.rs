@@ -363,9 +363,9 @@ impl DeliveryStore for FaultyStore {
         self.with_faults(self.replicated(self.inner.wait_until_durable())).await
     }
 
-    async fn confirm_profiles(&self, _: &Owner, recipients: &[&str]) -> Vec<Result<Option<RedisLoss>, StoreError>> {
+    async fn confirm_profiles(&self, _: &Owner, recipients: &[&str]) -> Vec<Result<Vec<RedisLoss>, StoreError>> {
         let result = if self.bug == Some(Bug::ProfileNotConfirmed) { Ok(()) } else { self.wait_until_durable().await };
-        vec![result.map(|()| None); recipients.len()]
+        vec![result.map(|()| Vec::new()); recipients.len()]
     }
 
     async fn get_tombstone(&self, id: NotificationId) -> Result<Option<Tombstone>, StoreError> {

@@ -394,13 +394,9 @@ pub trait DeliveryStore: Send + Sync + 'static {
     }
 
     /// Makes a durable write where each recipient's profile is stored, which fails if this node is using a primary that
-    /// is cut off. Returns for each the period, if any, in which an acknowledged profile may have been lost.
-    async fn confirm_profiles(
-        &self,
-        _owner: &Owner,
-        recipients: &[&str],
-    ) -> Vec<Result<Option<RedisLoss>, StoreError>> {
-        vec![self.wait_until_durable().await.map(|()| None); recipients.len()]
+    /// is cut off. Returns for each the periods in which an acknowledged profile may have been lost.
+    async fn confirm_profiles(&self, _owner: &Owner, recipients: &[&str]) -> Vec<Result<Vec<RedisLoss>, StoreError>> {
+        vec![self.wait_until_durable().await.map(|()| Vec::new()); recipients.len()]
     }
 
     /// Returns the record that a delivery belongs to, or `None` if it is absent or another owner's.

@@ -131,7 +131,7 @@ impl DeliveryStore for CombinedStore {
         self.live.wait_until_durable_for(ids).await
     }
 
-    async fn confirm_profiles(&self, owner: &Owner, recipients: &[&str]) -> Vec<Result<Option<RedisLoss>>> {
+    async fn confirm_profiles(&self, owner: &Owner, recipients: &[&str]) -> Vec<Result<Vec<RedisLoss>>> {
         self.live.confirm_profiles(owner, recipients).await
     }
 

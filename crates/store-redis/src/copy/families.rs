@@ -241,7 +241,8 @@ mod tests {
         );
         let not_families = ["", "never", "tp:", "wf:", "t:n"];
         let known: Vec<&str> = FAMILIES.iter().flat_map(|family| family.name.split(' ')).chain(not_families).collect();
-        names.retain(|name| !known.contains(&name.as_str()));
+        let is_numbered_key = |name: &str| name.starts_with('x') && Family::find(Shards, name.as_bytes()).is_some();
+        names.retain(|name| !known.contains(&name.as_str()) && !is_numbered_key(name));
         assert_eq!(names, [""; 0], "copy these keys, or list them as derived or transient");
     }
 }

@@ -13,6 +13,9 @@ local is_new_era = era == ARGV[8] and ARGV[9] ~= ''
 if is_new_era then
   era = ARGV[9]
   call('SET', root .. 'era', era)
+  -- The latest eras' names. The key looks like one of the search index, so that release 0.7 can still copy the store.
+  call('RPUSH', root .. 'x:3', era)
+  call('LTRIM', root .. 'x:3', -MAX_LOSS_REPORTS, -1)
 end
 if is_new_era or ARGV[12] == '1' then call('SET', root .. 'quiet', int(clock() + ARGV[11])) end
 if ARGV[7] ~= '' then

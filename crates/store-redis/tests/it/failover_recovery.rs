@@ -394,3 +394,20 @@ async fn a_lost_opt_out_is_reported_and_dated_from_the_last_write_that_survived(
     let events = listener.0.lock().unwrap().clone();
     assert!(matches!(events[..], [StoreHealthEvent::WritesLost { since, .. }] if since == saved_at), "{events:?}");
 }
+
+#[tokio::test]
+async fn a_lost_period_is_still_known_after_the_next_failover() {
+    let (mut fixture, node, _) = RollbackFixture::with_saved_intent("first").await;
+    node.store.enable_change_log();
+    let owner = Owner { tenant: "acme".into(), environment: "live".into() };
+    let mut expected_starts = Vec::new();
+    for key in ["second", "third"] {
+        expected_starts.push(node.now());
+        fixture.clock.step(3_600_000);
+        fixture.roll_back();
+        node.create(intent(&node, key)).await;
+        fixture.save_snapshot();
+    }
+    let losses = node.store.confirm_profiles(&owner, &["ann"]).await.remove(0).unwrap();
+    assert_eq!(Vec::from_iter(losses.iter().map(|loss| loss.since)), expected_starts);
+}

@@ -55,7 +55,7 @@ impl Sends {
         for ((send, problems), confirmation) in refusals.into_iter().zip(confirmations) {
             match confirmation {
                 Ok(_) if !are_templates_current && !lacks_address(&problems) => {}
-                Ok(loss) => handlers.push(self.handle_refusal(send, problems, recipients, is_rolling_out, loss)),
+                Ok(losses) => handlers.push(self.handle_refusal(send, problems, recipients, is_rolling_out, losses)),
                 Err(error) => self.records.report(error),
             }
         }
@@ -69,7 +69,7 @@ impl Sends {
         problems: Vec<FieldProblem>,
         recipients: &StoredRecipients,
         is_rolling_out: bool,
-        loss: Option<RedisLoss>,
+        losses: Vec<RedisLoss>,
     ) -> Result<Option<ActiveRun>> {
         // A request that is invalid now may have been valid, and accepted, before a crash.
         if self.progress.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
@@ -96,7 +96,7 @@ impl Sends {
         let lacks_profile = lacks_address(&problems) && !recipients.has_profile(send.run.recipient());
         let may_have_lost_profile = lacks_profile
             && send.run.state().redrives == 0
-            && loss.is_some_and(|loss| (loss.since..=loss.until).contains(&send.run.trigger.state.created_at));
+            && losses.iter().any(|loss| (loss.since..=loss.until).contains(&send.run.trigger.state.created_at));
         if lacks_profile && let Some(check_at) = self.next_profile_check(&send, may_have_lost_profile) {
             send.run.retry_at = Some(check_at);
             return Ok(Some(send.run));
