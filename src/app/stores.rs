@@ -116,6 +116,7 @@ pub struct StoreNotInitializedError {
     pub problems: Vec<String>,
     /// The safety checks that Belfry cannot fully perform on these servers; see [`Stores::limitations`].
     pub limitations: Vec<String>,
+    pub replication_advice: Vec<String>,
 }
 
 /// The store's dependencies, its health listener, and how to open it.
@@ -244,7 +245,10 @@ impl Stores {
                 Ok(false) => {
                     let (location, prefix) = (redis_location(config), config.prefix.clone());
                     let (problems, limitations) = (store.server_problems().await, store.server_limitations().await);
-                    return Err(StoreNotInitializedError { location, prefix, problems, limitations }.into());
+                    let replication_advice = store.replication_advice().await;
+                    let error =
+                        StoreNotInitializedError { location, prefix, problems, limitations, replication_advice };
+                    return Err(error.into());
                 }
                 // No shard count is configured, so adopt the store's.
                 Err(PrepareError::ShardCountMismatch { existing: existing_shard_count, .. })

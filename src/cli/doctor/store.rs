@@ -17,8 +17,9 @@ pub(super) async fn check_store(
     let stores = match open_result {
         Ok(stores) => stores,
         Err(open_error) => {
-            if let OpenStoreError::NotInitialized(StoreNotInitializedError { limitations, .. }) = &open_error {
-                checks.extend(limitations.iter().cloned().map(redis_limitation_note));
+            if let OpenStoreError::NotInitialized(error) = &open_error {
+                checks.extend(error.limitations.iter().cloned().map(redis_limitation_note));
+                checks.extend(error.replication_advice.iter().cloned().map(replication_note));
             }
             return checks.push(open_error_result(config, open_error));
         }
@@ -49,8 +50,7 @@ pub(super) async fn check_store(
     let redis_limitations = stores.limitations().await;
     checks.extend(redis_limitations.into_iter().map(redis_limitation_note));
     checks.extend(warnings.into_iter().map(|warning| CheckResult::new("persistence", CheckVerdict::Note, warning)));
-    let replication_advice = stores.replication_advice().await.into_iter();
-    checks.extend(replication_advice.map(|advice| CheckResult::new("replication", CheckVerdict::Note, advice)));
+    checks.extend(stores.replication_advice().await.into_iter().map(replication_note));
     match (stores.worker_counter())().await {
         Ok(Some(0)) => checks.push(CheckResult::new(
             "workers",
@@ -89,6 +89,10 @@ pub(super) fn older_format_notes(config: &Config, waiting_features: &str) -> [Ch
 
 fn redis_limitation_note(limitation: String) -> CheckResult {
     CheckResult::new("redis", CheckVerdict::Note, limitation)
+}
+
+fn replication_note(advice: String) -> CheckResult {
+    CheckResult::new("replication", CheckVerdict::Note, advice)
 }
 
 fn open_error_result(config: &Config, error: OpenStoreError) -> CheckResult {

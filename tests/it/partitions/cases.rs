@@ -57,6 +57,14 @@ fn the_sound_shards_send_while_one_server_of_six_is_missing() {
 #[test]
 fn a_failover_while_writes_are_paused_loses_nothing_even_with_ack() {
     let site = Site::start(Topology::Sentinel, Durability::BoundedAck);
+    let advice_with = |setting, value| {
+        site.redis.servers[0].query::<String>(&["CONFIG", "SET", setting, value]).unwrap();
+        site.nodes[0].doctor()
+    };
+    assert!(advice_with("min-replicas-max-lag", "0").contains("goes on acknowledging"));
+    assert!(!advice_with("min-replicas-max-lag", "2").contains("redis.md#partitions"));
+    assert!(advice_with("min-replicas-to-write", "2").contains("Give each primary 3 replicas"));
+    assert!(!advice_with("min-replicas-to-write", "1").contains("redis.md#partitions"));
     let long_work = LongWork::start(&site);
     let intents = callers::call_during(&site, 5, || {
         wait_elapsed(Duration::from_secs(3));

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::errors::RedisErrorKind;
 use super::node::RedisNode;
+use super::settings::Durability;
 use super::topology::{Primaries, ServerMap, UNASSIGNED_SLOT};
 use super::{commands, identity};
 
@@ -90,6 +91,9 @@ async fn check_node(
     // The server may have been reconfigured since the connection was opened.
     node.reset_durability_method();
     if let Err(error) = node.wait_durable(&hash_tag, deadline).await {
+        let lacks_replicas =
+            error == RedisErrorKind::NotDurable && matches!(servers.settings.durability, Durability::Replicas(_));
+        let error = if lacks_replicas { RedisErrorKind::LacksReplicas } else { error };
         findings.push(new_finding("durability", error.to_string()));
     }
     findings

@@ -1,11 +1,19 @@
 //! Detects server settings under which a crash or a partition loses writes, or one missing server stops them.
 
+use std::sync::Arc;
+
 use belfry_domain::plural;
 use futures::future::join_all;
 use tokio::time::Instant;
 
+use super::node::RedisNode;
 use super::settings::{Durability, Topology};
 use super::topology::ServerMap;
+
+const MAX_REPLICA_LAG_SECONDS: u32 = 5;
+const UNBOUNDED_SPLIT_ADVICE: &str = "goes on acknowledging writes if it is cut off, and they are lost when the partition \
+    heals. Give it two replicas, and then either use replicas:1 or set `min-replicas-to-write 1` and \
+    `min-replicas-max-lag 2` on every server";
 
 /// Describes each server that is known to have no append-only file.
 pub(super) async fn persistence_warnings(servers: &ServerMap, deadline: Instant) -> Vec<String> {
@@ -33,26 +41,28 @@ pub(super) async fn persistence_warnings(servers: &ServerMap, deadline: Instant)
 pub(super) async fn replication_advice(servers: &ServerMap, deadline: Instant) -> Vec<String> {
     let Ok(primaries) = servers.primaries(deadline).await else { return Vec::new() };
     let checks = primaries.nodes.iter().map(async |node| {
-        let advice = match (servers.settings.durability, &servers.settings.target.topology) {
-            (Durability::Replicas(required), _) => {
-                let count = node.info_field("replication", "connected_slaves", deadline).await.ok()??;
-                let count = count.parse::<u8>().ok().filter(|count| *count <= required)?;
-                format!(
-                    "has {}, so replicas:{required} refuses its writes while one server is missing. Give each primary \
-                     {} replicas",
-                    plural(count, "replica", "replicas"),
-                    u16::from(required) + 1
-                )
-            }
+        let read_number = async |name| node.config_get(name, deadline).await?.parse::<u32>().ok();
+        let (required, setting) = match (servers.settings.durability, &servers.settings.target.topology) {
+            (Durability::Replicas(required), _) => (required.into(), format!("replicas:{required}")),
             // A Cluster's primary stops by itself after `cluster-node-timeout`.
-            (_, Topology::Sentinel { .. }) if node.config_get("min-replicas-to-write", deadline).await? == "0" => {
-                "goes on acknowledging writes if it is cut off, and they are lost when the partition heals. Set \
-                 `min-replicas-to-write 1` and `min-replicas-max-lag 2` on every server, or use replicas:1"
-                    .to_owned()
+            (_, Topology::Sentinel { .. }) => {
+                let required = read_number("min-replicas-to-write").await?;
+                if required == 0 || !(1..=MAX_REPLICA_LAG_SECONDS).contains(&read_number("min-replicas-max-lag").await?)
+                {
+                    return Some((node, UNBOUNDED_SPLIT_ADVICE.to_owned()));
+                }
+                (required, format!("`min-replicas-to-write {required}`"))
             }
             _ => return None,
         };
-        Some(format!("Redis at {} {advice}; see docs/redis.md#partitions", node.server.address))
+        let count = node.info_field("replication", "connected_slaves", deadline).await.ok()??;
+        let count = count.parse::<u32>().ok().filter(|count| *count <= required)?;
+        let effect = if count < required { "refuses writes now" } else { "will refuse writes if one server fails" };
+        let count = plural(count, "replica", "replicas");
+        Some((node, format!("has {count}, so with {setting} it {effect}. Give each primary {} replicas", required + 1)))
     });
-    join_all(checks).await.into_iter().flatten().collect()
+    let describe = |(node, advice): (&Arc<RedisNode>, String)| {
+        format!("Redis at {} {advice}; see docs/redis.md#partitions", node.server.address)
+    };
+    join_all(checks).await.into_iter().flatten().map(describe).collect()
 }
