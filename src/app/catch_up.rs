@@ -1,6 +1,6 @@
 //! Connects the replay of lost writes to the stores and features that it repairs.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use anyhow::Context as _;
 use async_trait::async_trait;
@@ -17,6 +17,7 @@ use belfry_history::catch_up::{CatchUp, CatchUpTarget, Replayer};
 use belfry_service::privacy::PrivacyService;
 use belfry_workflows::WorkflowService;
 use belfry_workflows::recovery::outage::record_outage;
+use parking_lot::Mutex;
 
 use super::Stores;
 use super::components::AppComponents;

@@ -2,7 +2,7 @@
 //! API's router without dropping connections.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -15,6 +15,7 @@ use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::observe::{SmtpEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::clock::Clock;
 use belfry_telemetry::Recorder;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
@@ -36,19 +37,16 @@ impl StartupMonitor {
     }
 
     pub fn store_wait(&self) -> Option<StoreWait> {
-        self.current_wait.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.current_wait.lock().clone()
     }
 
     /// Records the reason for waiting. Returns whether it should be logged.
     pub fn record_wait(&self, reason: &str) -> bool {
-        let mut current_wait = self.current_wait.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current_wait = self.current_wait.lock();
         let since = current_wait.as_ref().map_or_else(|| self.clock.now(), |wait| wait.since);
         *current_wait = Some(StoreWait { reason: reason.to_owned(), since });
         drop(current_wait);
-        self.log_throttle
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .should_log(reason.to_owned(), self.clock.monotonic())
+        self.log_throttle.lock().should_log(reason.to_owned(), self.clock.monotonic())
     }
 }
 

@@ -1,7 +1,7 @@
 //! The effective policy: the configuration with the operators' provider overrides applied. Either may change at any
 //! time.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
@@ -11,6 +11,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::due::Work;
 use belfry_core::worker::WorkerContext;
 use belfry_engine::Engine;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// The minimum time between reads of the overrides.
@@ -33,7 +34,7 @@ impl PolicyManager {
 
     /// Replaces the configured policy after a reload. The current overrides still apply.
     pub(super) fn set_configured(&self, new_policy: Policy) {
-        let mut inputs = self.configured_and_overrides.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inputs = self.configured_and_overrides.lock();
         self.effective.send_replace(Arc::new(inputs.1.apply_to(new_policy.clone())));
         inputs.0 = new_policy;
     }
@@ -44,7 +45,7 @@ impl PolicyManager {
     }
 
     fn apply_overrides(&self, new_overrides: ProviderOverrides, engine: &Engine) {
-        let mut inputs = self.configured_and_overrides.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inputs = self.configured_and_overrides.lock();
         let (configured_policy, current_overrides) = &mut *inputs;
         if new_overrides == *current_overrides {
             return;

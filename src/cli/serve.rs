@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal, stdout};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use anyhow::Context;
 use belfry_cli::exit::{CommandError, Exit};
@@ -11,6 +11,7 @@ use belfry_cli::terminal::{Colour, Format, OutputStyle, print, print_json, shoul
 use belfry_telemetry::start_logging;
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
@@ -103,7 +104,7 @@ impl AddressFileGuard {
     fn save(&self, dir: &LocalDir, address: SocketAddr) {
         let url = format!("http://{address}");
         match dir.save_server_url(&url) {
-            Ok(()) => *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((dir.clone(), url)),
+            Ok(()) => *self.0.lock() = Some((dir.clone(), url)),
             Err(error) => eprintln!("belfry: {error:#}; pass --server {url} to commands on this machine"),
         }
     }
@@ -111,7 +112,7 @@ impl AddressFileGuard {
 
 impl Drop for AddressFileGuard {
     fn drop(&mut self) {
-        if let Some((dir, url)) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some((dir, url)) = &*self.0.lock() {
             // A stale file is harmless: commands skip an address where nothing answers.
             dir.remove_server_url(url).ok();
         }

@@ -5,13 +5,14 @@ mod packed_render;
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::message::RenderedContent;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Delivery, DeliveryId, Notification};
+use parking_lot::{Mutex, MutexGuard};
 
 use self::packed_render::{Dictionary, PackedRender, encode};
 
@@ -162,7 +163,7 @@ impl RecentRenders {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

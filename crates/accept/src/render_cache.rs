@@ -2,13 +2,13 @@
 //! result equals a new one. Email contains its addresses, so it is never cached.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use belfry_core::message::RenderedContent;
 use belfry_domain::ChannelKind;
 use belfry_request::fields::FieldProblem;
 use belfry_sandbox::Requester;
 use belfry_templates::inputs::{ContentSource, RenderInputs};
+use parking_lot::Mutex;
 
 use super::address_slot::AddressSlot;
 use super::content_check::{ContentCheck, InspectMessage};
@@ -41,7 +41,7 @@ impl RenderCache {
         let Some(key) = cache_key(inputs, slots).filter(|_| !reads_recipient) else {
             return renderer.render_and_hash(requester, inputs, slots, inspect).await;
         };
-        if let Some(cached) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
+        if let Some(cached) = self.0.lock().get(&key) {
             for (index, message) in &cached.messages {
                 inspect(*index, message.clone());
             }
@@ -54,7 +54,7 @@ impl RenderCache {
                 messages.push((index, message));
             })
             .await?;
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.lock();
         if entries.len() < MAX_ENTRIES {
             entries.insert(key, CachedRender { messages, hashes: hashes.clone() });
         }

@@ -31,7 +31,7 @@ pub mod support_access;
 pub mod users;
 
 use belfry_core::store_format::FormatGate;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -52,6 +52,7 @@ use belfry_core::ports::support::SupportStore;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::{Delivery, Key};
 use belfry_templates::TemplateCatalog;
+use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
 use tokio::sync::{Notify, Semaphore};
 
@@ -148,7 +149,7 @@ fn document_key(kind: &str, name: &str) -> Key {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);

@@ -4,9 +4,10 @@
 //! once and any other request waits for a regular slot. Meanwhile other connections give theirs up: idle ones close, and
 //! busy ones close after their response. If the spare slots run out too, those who have waited are turned away.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
@@ -93,7 +94,7 @@ pub(crate) struct ConnectionSlot {
 
 impl ConnectionSlot {
     fn lock(&self) -> MutexGuard<'_, SlotState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub fn is_spare(&self) -> bool {

@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -18,6 +18,7 @@ use belfry_core::ports::events::{
     BrokerStats, EventSink, EventSource, OutboundEvent, POLL_TIMEOUT, ReceivedMessage, TransportError,
 };
 use futures::FutureExt;
+use parking_lot::{Mutex, MutexGuard};
 use rdkafka::client::{DefaultClientContext, OAuthToken};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext, Rebalance, StreamConsumer};
@@ -119,7 +120,7 @@ enum ConnectionError {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 impl ClientContext for KafkaContext {

@@ -1,12 +1,13 @@
 //! Caches a short-lived credential, such as an OAuth access token. It is fetched once for all waiting tasks, renewed
 //! before it expires and discarded when it is rejected.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared, WeakShared};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::ports::clock::{Clock, MonotonicTime};
 
@@ -107,8 +108,7 @@ impl<S: CredentialSource> CredentialCache<S> {
 
 impl<S: CredentialSource> CacheInner<S> {
     fn lock(&self) -> MutexGuard<'_, CacheState<S>> {
-        // Poisoning is harmless: no lock holder can panic in the middle of an update.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     async fn fetch_and_store(self: Arc<Self>) -> FetchResult<S> {

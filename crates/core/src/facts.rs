@@ -2,12 +2,13 @@
 //! is safe to apply again at any time. The design is in
 //! `docs/decisions/recovery.md#facts-are-replayed-when-postgres-loses-writes`.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_domain::workflow::{BatchId, RunId, TriggerId};
 use belfry_domain::{Key, KeyKind, NotificationId, UnixMs, derive_key};
 use futures::future::try_join_all;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use crate::crypto::vault::{Document, Vault};
@@ -182,7 +183,7 @@ impl FactLog {
     }
 
     fn lock_mark(&self) -> MutexGuard<'_, Option<HistoryMark>> {
-        self.mark.lock().unwrap_or_else(PoisonError::into_inner)
+        self.mark.lock()
     }
 
     pub async fn refresh_mark(&self) -> Result<Option<HistoryMark>> {

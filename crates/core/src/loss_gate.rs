@@ -1,10 +1,11 @@
 //! With history, keeps a node from sending until it has compared Redis with Postgres. The gate closes by itself whenever
 //! Redis may have lost writes, so that nothing is sent again that the history store knows as finished.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use belfry_domain::UnixMs;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::last_loss::LastLoss;
 use crate::ports::StoreError;
@@ -56,7 +57,7 @@ impl LossGate {
     }
 
     fn lock(&self) -> MutexGuard<'_, GateState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     #[must_use]

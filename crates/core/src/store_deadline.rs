@@ -1,9 +1,10 @@
 //! One deadline for all store calls of a request. Only time spent waiting for the store counts, so a slow upload or
 //! template is never reported as a store outage.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, timeout};
 
 tokio::task_local! {
@@ -29,7 +30,7 @@ impl Stopwatch {
 
     /// Brings `elapsed` up to date, and adds `delta` to the waiting calls.
     fn update(&self, delta: i32) -> MutexGuard<'_, State> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         let now = Instant::now();
         if let Some(since) = state.running_since {
             state.elapsed += now - since;

@@ -1,10 +1,10 @@
 //! The system clock, random number generator and task spawner. No other module accesses these directly.
 
 use std::cell::Cell;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use belfry_domain::UnixMs;
+use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::task::JoinSet;
 
@@ -67,14 +67,14 @@ pub struct SystemTasks {
 impl SystemTasks {
     /// Aborts all tasks and waits until they have stopped.
     pub async fn shutdown(&self) {
-        let mut running = std::mem::take(&mut *self.running.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut running = std::mem::take(&mut *self.running.lock());
         running.shutdown().await;
     }
 }
 
 impl TaskSpawner for SystemTasks {
     fn spawn(&self, _name: &'static str, task: BoxFuture) {
-        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut running = self.running.lock();
         // Reap finished tasks on each spawn, so that the set holds only running ones.
         while running.try_join_next().is_some() {}
         running.spawn(task);

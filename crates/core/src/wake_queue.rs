@@ -2,9 +2,9 @@
 //! for a store. A lost entry only delays its run until the check that is already scheduled.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 
 use belfry_domain::workflow::RunId;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::ports::records::MAX_RECORDS_PER_CALL;
@@ -20,7 +20,7 @@ pub struct WakeQueue {
 impl WakeQueue {
     pub fn add(&self, runs: impl IntoIterator<Item = RunId>) {
         for run in runs {
-            let mut queued = self.runs.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut queued = self.runs.lock();
             if queued.len() < MAX_QUEUED_RUNS {
                 queued.insert(run);
             }
@@ -30,7 +30,7 @@ impl WakeQueue {
 
     /// Removes as many runs as fit in one store call.
     pub fn take(&self) -> Vec<RunId> {
-        let mut queued = self.runs.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queued = self.runs.lock();
         std::iter::from_fn(|| queued.pop_first()).take(MAX_RECORDS_PER_CALL).collect()
     }
 

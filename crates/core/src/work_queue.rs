@@ -2,9 +2,9 @@
 //! `docs/decisions/workflows.md#tenants-take-turns-in-three-tiers`.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use belfry_domain::{KeyKind, UnixMs, derive_key};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// Each tier has its own queues and its own worker loop, so none waits for another's backlog.
@@ -154,7 +154,7 @@ impl QueuedWork {
     pub(crate) fn add(&self, written: QueueHeads, now: UnixMs) {
         for (queue, at) in written {
             let tier = queue.tier() as usize;
-            lower_head(&mut self.heads[tier].lock().unwrap_or_else(PoisonError::into_inner), queue, at);
+            lower_head(&mut self.heads[tier].lock(), queue, at);
             if at <= now {
                 self.due_now[tier].notify_one();
             }
@@ -163,7 +163,7 @@ impl QueuedWork {
 
     /// Returns what was queued since the last call.
     pub fn take(&self, tier: Tier) -> QueueHeads {
-        std::mem::take(&mut self.heads[tier as usize].lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.heads[tier as usize].lock())
     }
 
     /// Waits until this node commits work that is due at once.

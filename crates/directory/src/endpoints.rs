@@ -2,7 +2,7 @@
 //! write is acknowledged only when every earlier read has expired, on any node.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::platform::Platform;
@@ -13,6 +13,7 @@ use belfry_core::records::Result;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
+use parking_lot::{Mutex, MutexGuard};
 
 /// Must never grow, because nodes of this version wait only for [`WRITE_DELAY`].
 const READ_LEASE: Duration = Duration::from_millis(25);
@@ -41,7 +42,7 @@ impl<T: Clone> ReadCache<T> {
     }
 
     fn lock(&self) -> MutexGuard<'_, CacheState<T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Halfway through a lease, one caller gets nothing and so renews it before the others have to wait.

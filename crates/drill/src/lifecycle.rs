@@ -1,8 +1,7 @@
 //! Simulates a node being suspended or killed, as its own tasks experience it. A killed node's tasks are dropped, and
 //! until then none of them makes progress, just as after `kill -9`.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// A point in a node's work at which a fault can be injected.
@@ -44,7 +43,7 @@ impl NodeLifecycle {
     /// then waits while the node is stopped.
     pub async fn checkpoint(&self, point: FaultPoint) {
         {
-            let mut pending_fault = self.pending_fault.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut pending_fault = self.pending_fault.lock();
             if let Some((_, stop_kind)) = pending_fault.take_if(|(fault_point, _)| *fault_point == point) {
                 self.stop_state.send_replace(Some(stop_kind));
             }
@@ -54,7 +53,7 @@ impl NodeLifecycle {
 
     /// Like [`Self::checkpoint`], but waits only if the pending fault is set for `point`.
     pub async fn checkpoint_if_pending(&self, point: FaultPoint) {
-        let pending_fault = *self.pending_fault.lock().unwrap_or_else(PoisonError::into_inner);
+        let pending_fault = *self.pending_fault.lock();
         if pending_fault.is_some_and(|(fault_point, _)| fault_point == point) {
             self.checkpoint(point).await;
         }

@@ -1,8 +1,8 @@
 //! One node of a drill: request intake and a delivery engine, on the node's own store wrapper. All of its tasks can be
 //! dropped at once.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_accept::brands::LoadedBrands;
@@ -28,6 +28,7 @@ use belfry_request::caller::Caller;
 use belfry_request::json;
 use belfry_service::events::consumer::Consumer;
 use belfry_service::{ServiceDeps, Services};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
 
 use crate::faulty_store::FaultyStore;
@@ -152,7 +153,7 @@ impl DrillNode {
             Arc::default(),
         );
         self.services.intake.attach_worker(engine.local_worker());
-        *self.engine.lock().unwrap_or_else(PoisonError::into_inner) = Some(engine);
+        *self.engine.lock() = Some(engine);
     }
 
     /// Waits until the engine has polled the queue. From then on, it claims the deliveries that this node accepts.
@@ -162,7 +163,7 @@ impl DrillNode {
 
     /// Finishes the work in progress and claims nothing more.
     pub async fn drain(&self) {
-        let engine = self.engine.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let engine = self.engine.lock().take();
         if let Some(engine) = engine {
             engine.drain(LEASE * 10, LEASE).await;
         }

@@ -1,8 +1,8 @@
 //! The drill's mock provider and recipient. Records the calls, the duplicates recognised and the copies delivered.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,6 +12,7 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{DeliveryId, Outcome, Reason, ReasonCode, sha256};
+use parking_lot::Mutex;
 
 use crate::Guard;
 use crate::lifecycle::{FaultPoint, NodeLifecycle};
@@ -71,7 +72,7 @@ impl MockMailbox {
     }
 
     pub fn copies(&self) -> Vec<ReceivedCopy> {
-        self.copies.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.copies.lock().clone()
     }
 
     /// Records a received copy, unless the scenario loses the message or the route deduplicates it by `provider_key`.
@@ -80,7 +81,7 @@ impl MockMailbox {
             return Ok(());
         }
         if matches!(self.route, DrillRoute::IdempotentProvider | DrillRoute::Push)
-            && !self.seen_keys.lock().unwrap_or_else(PoisonError::into_inner).insert(provider_key.clone())
+            && !self.seen_keys.lock().insert(provider_key.clone())
         {
             self.duplicate_count.fetch_add(1, Ordering::SeqCst);
             return Ok(());
@@ -97,7 +98,7 @@ impl MockMailbox {
             content_hash,
             unknown_outcome_count,
         };
-        self.copies.lock().unwrap_or_else(PoisonError::into_inner).push(copy);
+        self.copies.lock().push(copy);
         Ok(())
     }
 }

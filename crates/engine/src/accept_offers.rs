@@ -2,8 +2,8 @@
 //! immediately. Capacity is reserved before the store call. Granted claims start their attempts from the objects that
 //! the accept path already has in memory.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 
 use belfry_core::observe::TelemetryEvent;
@@ -15,6 +15,7 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::pause::{self, Pause};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, DeliveryId, Lane, Notification, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::health::CallAllowance;
@@ -57,7 +58,7 @@ impl AcceptOffers {
     }
 
     fn lock_granted_claims(&self) -> MutexGuard<'_, Vec<GrantedClaim>> {
-        self.granted_claims.lock().unwrap_or_else(PoisonError::into_inner)
+        self.granted_claims.lock()
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
@@ -59,7 +59,7 @@ type WriteFn<T, R> = Box<dyn Fn(Vec<T>) -> BoxFuture<'static, Result<Vec<R>, Sto
 pub(super) struct BatchLoop<T, R> {
     receiver: Mutex<mpsc::Receiver<PendingWrite<T, R>>>,
     /// Writes that failed because the store was unavailable, oldest first. Bounded by the number of writers.
-    retry_queue: std::sync::Mutex<VecDeque<PendingWrite<T, R>>>,
+    retry_queue: parking_lot::Mutex<VecDeque<PendingWrite<T, R>>>,
     retry_needed: Notify,
     write: WriteFn<T, R>,
     operation: fn(&T) -> &'static str,
@@ -88,7 +88,7 @@ where
         let write: WriteFn<T, R> = Box::new(move |batch| Box::pin(write(batch)));
         let batch_loop = BatchLoop {
             receiver: Mutex::new(receiver),
-            retry_queue: std::sync::Mutex::default(),
+            retry_queue: parking_lot::Mutex::default(),
             retry_needed: Notify::new(),
             write,
             operation,
@@ -176,8 +176,8 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
         }
     }
 
-    fn lock_retry_queue(&self) -> std::sync::MutexGuard<'_, VecDeque<PendingWrite<T, R>>> {
-        self.retry_queue.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_retry_queue(&self) -> parking_lot::MutexGuard<'_, VecDeque<PendingWrite<T, R>>> {
+        self.retry_queue.lock()
     }
 
     /// Writes a batch and replies to its writers. Items that failed are appended to the retry queue. Returns whether

@@ -2,10 +2,11 @@
 //! for call slots, highest priority first.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_domain::{Lane, Priority};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use crate::permits::available_permits;
@@ -131,7 +132,7 @@ impl CallLimiter {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, PrioritySemaphore>> {
-        self.semaphores.lock().unwrap_or_else(PoisonError::into_inner)
+        self.semaphores.lock()
     }
 
     /// Waits for a call slot of the lane's provider.

@@ -2,7 +2,6 @@
 //! the delivery actually moves.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::observe::ProviderEvent;
@@ -13,6 +12,7 @@ use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::{FailoverCause, FailoverTarget, SlownessTracker, choose_weighted, is_provider_failure};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, pause};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::EngineState;
 use crate::calls::{CallLimiter, CallSlot};
@@ -53,11 +53,11 @@ impl EngineState {
     }
 
     fn latency_statuses(&self) -> MutexGuard<'_, BTreeMap<String, LatencyStatus>> {
-        self.failover.latency_by_provider.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failover.latency_by_provider.lock()
     }
 
     pub(super) fn requested_trials(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.failover.requested_trials.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failover.requested_trials.lock()
     }
 
     pub(super) fn is_healthy(&self, provider: &str) -> bool {

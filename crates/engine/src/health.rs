@@ -1,7 +1,6 @@
 //! Circuit breakers and retry budgets of this node's providers.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
@@ -10,6 +9,7 @@ use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::breaker::{CircuitBreaker, CircuitChange, CircuitOpenReason};
 use belfry_domain::budget::RetryBudget;
 use belfry_domain::{Lane, Outcome, ReasonCode};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::EngineState;
 
@@ -124,7 +124,7 @@ impl ProviderCircuits {
 
 impl ProviderHealthTracker {
     fn circuits(&self) -> MutexGuard<'_, BTreeMap<String, ProviderCircuits>> {
-        self.circuits.lock().unwrap_or_else(PoisonError::into_inner)
+        self.circuits.lock()
     }
 
     pub(super) fn allowance(&self, provider: &str, now: MonotonicTime) -> CallAllowance {
@@ -204,7 +204,7 @@ impl ProviderHealthTracker {
     }
 
     fn with_budget<T>(&self, lane: &Lane, now: MonotonicTime, action: impl FnOnce(&mut RetryBudget) -> T) -> T {
-        let mut budgets = self.budgets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut budgets = self.budgets.lock();
         match budgets.get_mut(lane) {
             Some(budget) => action(budget),
             None => action(budgets.entry(lane.clone()).or_insert_with(|| RetryBudget::new(now))),

@@ -2,14 +2,15 @@
 //! store request, so that it expires on the worker before it expires in the store.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::ClaimToken;
 use belfry_core::ports::provider::LeaseGate;
 use belfry_domain::DeliveryId;
+use parking_lot::Mutex;
 
 /// The lease of one held claim.
 pub(super) struct HeldLease {
@@ -60,7 +61,7 @@ pub(super) struct LeaseGuard {
 
 impl Drop for LeaseGuard {
     fn drop(&mut self) {
-        let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.lock();
         if table.get(&self.lease.id).is_some_and(|held_lease| held_lease.token == self.lease.token) {
             table.remove(&self.lease.id);
         }
@@ -77,8 +78,8 @@ impl LeaseTable {
         Self { clock, leases: Arc::default() }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<DeliveryId, Arc<HeldLease>>> {
-        self.leases.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, BTreeMap<DeliveryId, Arc<HeldLease>>> {
+        self.leases.lock()
     }
 
     pub(super) fn insert(

@@ -5,11 +5,12 @@
 //! pool is exhausted, they borrow from the claimer's pool, unless the claimer has a request in flight.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::{Lane, Priority};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 
@@ -159,7 +160,7 @@ pub(super) fn available_permits(priority: Priority, concurrency: u16, in_use: im
 
 impl Permits {
     fn lock_providers(&self) -> MutexGuard<'_, BTreeMap<String, Arc<ProviderPermits>>> {
-        self.0.providers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.providers.lock()
     }
 
     fn provider(&self, name: &str) -> Arc<ProviderPermits> {

@@ -4,7 +4,6 @@
 //! keeps waiting, and a delivery that is missed here is checked when its wait ends.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
@@ -14,6 +13,7 @@ use belfry_core::ports::due::DueQuery;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::{Delivery, DeliveryEvent, Notification, State, UnixMs, step};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::EngineState;
@@ -41,7 +41,7 @@ impl RecheckRequests {
     }
 
     fn providers(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.providers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.providers.lock()
     }
 }
 

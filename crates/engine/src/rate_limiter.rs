@@ -3,8 +3,8 @@
 //! consumed when the call is made.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
@@ -15,6 +15,7 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::pace::TokenBucket;
 use belfry_domain::warm_up::EffectivePace;
 use belfry_domain::{Lane, Pace, PacePlan, Priority, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::settle::SharedState;
 
@@ -148,7 +149,7 @@ impl RateReservation {
 }
 
 fn lock_shares(shares: &Mutex<BTreeMap<String, RateShare>>) -> MutexGuard<'_, BTreeMap<String, RateShare>> {
-    shares.lock().unwrap_or_else(PoisonError::into_inner)
+    shares.lock()
 }
 
 impl SendRateLimiter {

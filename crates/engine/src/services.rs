@@ -4,7 +4,7 @@
 //! unresponsive service gives up its claim.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, ReasonCode};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::EngineState;
 use crate::calls::{CallLimiter, CallSlot, SlotLimit};
@@ -77,11 +78,11 @@ fn unproven_key(provider: &str) -> String {
 
 impl ServiceLimiter {
     fn lock_last_response_times(&self) -> MutexGuard<'_, BTreeMap<String, MonotonicTime>> {
-        self.last_response_times.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last_response_times.lock()
     }
 
     fn lock_proven_services(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, MonotonicTime>> {
-        self.proven_services.lock().unwrap_or_else(PoisonError::into_inner)
+        self.proven_services.lock()
     }
 
     fn remove_if_idle(&self, key: &str) {

@@ -3,7 +3,6 @@
 //! codes.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use belfry_core::observe::{BounceIgnoredReason, ProviderEvent, TelemetryEvent};
 use belfry_core::policy::OUTBOX_PROVIDER;
@@ -14,6 +13,7 @@ use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, Suppres
 use belfry_domain::rejection_spike::RejectionSpikeDetector;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Outcome, Reason};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::EngineState;
 
@@ -34,7 +34,7 @@ struct ProviderBounces {
 
 impl BounceTracker {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, ProviderBounces>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Records whether an address bounced. Returns whether a bounce spike is in progress.

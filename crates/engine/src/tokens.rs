@@ -2,13 +2,13 @@
 //! which a provider requested a retry delay.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::DeadToken;
 use belfry_domain::rejection_spike::RejectionSpikeDetector;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::token_restore::SCAN_INTERVAL;
@@ -39,7 +39,7 @@ struct ProviderTokens {
 
 impl TokenTracker {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, ProviderTokens>> {
-        self.by_provider.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_provider.lock()
     }
 
     /// Records whether a token, identified by its hash, was rejected. Returns whether a rejection spike is in progress.
@@ -131,7 +131,7 @@ impl TokenTracker {
 
     /// Records that the provider asked for no calls to this address before `until`.
     pub(super) fn set_retry_after(&self, provider: &str, address_hash: &str, until: MonotonicTime, now: MonotonicTime) {
-        let mut delays = self.retry_after.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut delays = self.retry_after.lock();
         if delays.len() >= MAX_DELAYED_ADDRESSES {
             delays.retain(|_, until| *until > now);
         }
@@ -145,7 +145,7 @@ impl TokenTracker {
 
     /// Returns the remaining retry delay for this address, if any.
     pub(super) fn remaining_delay(&self, provider: &str, address_hash: &str, now: MonotonicTime) -> Option<Duration> {
-        let delays = self.retry_after.lock().unwrap_or_else(PoisonError::into_inner);
+        let delays = self.retry_after.lock();
         if delays.is_empty() {
             return None;
         }
@@ -190,6 +190,6 @@ mod tests {
         }
         assert_eq!(tokens.remaining_delay("fcm", "0", at(0)), None);
         assert_eq!(tokens.remaining_delay("fcm", "1", at(0)), Some(at(1001)));
-        assert_eq!(tokens.retry_after.lock().unwrap().len(), MAX_DELAYED_ADDRESSES);
+        assert_eq!(tokens.retry_after.lock().len(), MAX_DELAYED_ADDRESSES);
     }
 }

@@ -3,7 +3,6 @@
 //! the poison threshold and be recorded as possibly sent.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
@@ -11,6 +10,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{ClaimToken, MAX_BATCH_ITEMS};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, State};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::EngineState;
@@ -41,7 +41,7 @@ struct OfferedDelivery {
 
 impl UnansweredOffers {
     fn lock(&self) -> MutexGuard<'_, Vec<OfferedDelivery>> {
-        self.deliveries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.deliveries.lock()
     }
 
     fn update(&self, change: impl FnOnce(&mut Vec<OfferedDelivery>)) {

@@ -1,7 +1,7 @@
 //! Supplies the archiver with the expired records of the live and history stores.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -10,6 +10,7 @@ use belfry_core::ports::history::{HistoryRow, LiveState, RowVersion};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
 use belfry_domain::notification::Tombstone;
 use belfry_domain::{NotificationId, UnixMs};
+use parking_lot::Mutex;
 
 use crate::breaker::CallKind;
 use crate::{CombinedStore, Result};
@@ -66,7 +67,7 @@ impl RetentionStore for ArchiveView {
             0 => Vec::new(),
             _ => self.lease_rows(request.now, lease, limit).await.unwrap_or_default(),
         };
-        let mut leased_rows = self.leased_rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut leased_rows = self.leased_rows.lock();
         leased_rows.retain(|_, (_, leased_until)| *leased_until > request.now);
         for record in &purge.records {
             leased_rows.remove(&record.notification.id);
@@ -94,7 +95,7 @@ impl RetentionStore for ArchiveView {
 
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {
         let rows: Vec<Option<RowVersion>> = {
-            let leased_rows = self.leased_rows.lock().unwrap_or_else(PoisonError::into_inner);
+            let leased_rows = self.leased_rows.lock();
             batch.iter().map(|version| leased_rows.get(&version.id).map(|(row, _)| *row)).collect()
         };
         let live_versions: Vec<RecordVersion> =

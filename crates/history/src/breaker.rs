@@ -5,12 +5,13 @@
 //! a client's request.
 
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::Result;
@@ -61,7 +62,7 @@ impl Breaker {
     }
 
     fn lock_status(&self) -> MutexGuard<'_, HistoryStatus> {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+        self.status.lock()
     }
 
     pub fn status(&self) -> HistoryStatus {
@@ -156,7 +157,7 @@ mod tests {
 
     impl ManualClock {
         fn advance(&self, duration: Duration) {
-            *self.0.lock().unwrap() += duration;
+            *self.0.lock() += duration;
         }
     }
 
@@ -167,7 +168,7 @@ mod tests {
         }
 
         fn monotonic(&self) -> MonotonicTime {
-            *self.0.lock().unwrap()
+            *self.0.lock()
         }
 
         async fn sleep_until(&self, until: MonotonicTime) {

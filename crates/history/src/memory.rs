@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -18,6 +17,7 @@ use belfry_core::ports::mirror::{MirrorHeader, MirrorRow};
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::support::MAX_STORED_DUPLICATES;
 use belfry_domain::{DeliveryId, NotificationId, State, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::Result;
 use crate::store::is_overdue;
@@ -127,7 +127,7 @@ impl MemoryHistory {
     }
 
     fn lock(&self) -> MutexGuard<'_, Tables> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Locks the tables for one store call, or fails during a simulated outage.

@@ -2,8 +2,8 @@
 //! announcement, or when a poll that all streams share finds a change that was not announced.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
@@ -12,6 +12,7 @@ use belfry_core::ports::documents::DocumentPart;
 use belfry_core::store_format::StoreFormat;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::Key;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::Inboxes;
@@ -46,7 +47,7 @@ pub(crate) struct Watchers {
 
 impl Watchers {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub fn wake(&self, inbox: Key) {

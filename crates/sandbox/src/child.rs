@@ -4,10 +4,10 @@
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Write as _};
 use std::os::fd::AsFd as _;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{process, thread};
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Resource, Rlimit, getppid, getrlimit, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -99,7 +99,7 @@ fn cpu_time() -> Duration {
 }
 
 fn remaining_cpu_time() -> MutexGuard<'static, Option<Duration>> {
-    REMAINING_CPU_TIME.lock().unwrap_or_else(PoisonError::into_inner)
+    REMAINING_CPU_TIME.lock()
 }
 
 struct Connection {

@@ -1,13 +1,14 @@
 //! The pool of long-lived children, and the workers that pass jobs to them.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::worker::{Supervisor, WorkerContext};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
@@ -193,5 +194,5 @@ impl Drop for Turn<'_> {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }

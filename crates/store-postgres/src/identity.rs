@@ -1,8 +1,7 @@
 //! Gives the database a unique id, and detects when the URL leads to a different database.
 
-use std::sync::{MutexGuard, PoisonError};
-
 use belfry_core::ports::history::HistoryIdentity;
+use parking_lot::MutexGuard;
 use tokio_postgres::types::Type;
 
 use crate::error::{Error, Result};
@@ -21,7 +20,7 @@ async fn read_identity(transaction: &Transaction<'_>) -> Result<Option<HistoryId
 
 impl PostgresHistory {
     pub(crate) fn lock_bound_identity(&self) -> MutexGuard<'_, Option<HistoryIdentity>> {
-        self.bound_identity.lock().unwrap_or_else(PoisonError::into_inner)
+        self.bound_identity.lock()
     }
 
     /// Returns the database's identity, creating it if there is none.

@@ -1,11 +1,11 @@
 //! The mark that says how far the database has got.
 
 use std::sync::atomic::Ordering;
-use std::sync::{MutexGuard, PoisonError};
 
 use belfry_core::history_mark::DatabaseMark;
 use belfry_core::ports::StoreError;
 use belfry_domain::UnixMs;
+use parking_lot::MutexGuard;
 use tokio_postgres::Row;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
@@ -67,6 +67,6 @@ impl PostgresHistory {
     }
 
     pub(crate) fn lock_bound_server(&self) -> MutexGuard<'_, Option<String>> {
-        self.bound_server.lock().unwrap_or_else(PoisonError::into_inner)
+        self.bound_server.lock()
     }
 }

@@ -1,9 +1,9 @@
 //! Creates and drops the daily partitions, which are named after their table and the number of days since 1970.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use belfry_domain::UnixMs;
+use parking_lot::{Mutex, MutexGuard};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
 
@@ -140,6 +140,6 @@ impl PartitionCache {
     }
 
     fn lock_cache(&self) -> MutexGuard<'_, BTreeSet<Partition>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

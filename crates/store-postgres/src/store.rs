@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -16,6 +16,7 @@ use belfry_core::ports::mirror::{MirrorHeader, MirrorRow};
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
+use parking_lot::Mutex;
 use tokio_postgres::Row;
 
 use crate::codec::RecordEncoder;

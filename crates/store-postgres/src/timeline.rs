@@ -1,8 +1,7 @@
 //! Tells a promoted server from the primary that it replaced, which may still accept writes. Every promotion begins a
 //! timeline with a higher number.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use tokio_postgres::Client;
 
 /// A WAL file's name begins with its timeline. The query fails on a standby.
@@ -33,7 +32,7 @@ impl NewestTimeline {
     /// Remembers `timeline` unless it is outdated, and returns whether it is.
     pub fn is_outdated(&self, timeline: Option<Timeline>) -> bool {
         let Some(timeline) = timeline else { return false };
-        let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.0.lock();
         let is_outdated =
             newest.is_some_and(|newest| newest.system == timeline.system && newest.number > timeline.number);
         if !is_outdated {

@@ -1,7 +1,6 @@
 //! Stores the installation's layout (schema version and shard count), its secret and template snapshots.
 
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
@@ -77,14 +76,13 @@ impl RedisStore {
         for [name, value] in replies::into_rows(reply)? {
             markers.insert(Marker::from_name(&replies::into_string(name)?)?, replies::into_string(value)?);
         }
-        self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&markers);
+        self.known_markers.lock().clone_from(&markers);
         Ok(markers)
     }
 
     /// Refreshes the last-used time of this node's templates, and deletes those that no node has used for a long time.
     pub(super) async fn purge_templates(&self, now: UnixMs) -> Result<()> {
-        let versions_in_use: BTreeSet<String> =
-            self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let versions_in_use: BTreeSet<String> = self.stored_template_versions.lock().clone();
         let mut args = vec![
             signed_arg(now.0 - TEMPLATE_RETENTION_MS),
             TEMPLATE_PURGE_BATCH_SIZE.to_string().into_bytes(),
@@ -129,7 +127,7 @@ impl InstallationStore for RedisStore {
             wait_for = WaitFor::Durable;
         }
         self.run_installation_op("keep_template", args, wait_for).await?;
-        self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).insert(version.to_owned());
+        self.stored_template_versions.lock().insert(version.to_owned());
         Ok(())
     }
 

@@ -1,8 +1,8 @@
 //! Checks that Redis still holds the installation this node started on. Someone may have flushed the server,
 //! initialized another installation on it, or copied the store while this node was unreachable.
 
+use std::sync::Weak;
 use std::sync::atomic::Ordering;
-use std::sync::{PoisonError, Weak};
 use std::time::Duration;
 
 use belfry_core::history_status::EMPTY_STORE_MESSAGE;
@@ -36,10 +36,10 @@ impl RedisStore {
     /// and a node starting now would generate a different secret. If another installation has been initialized instead,
     /// this node stops working until the original installation is restored.
     pub(super) async fn verify_installation(&self) -> Result<()> {
-        let must_have_templates = self.has_history.load(Ordering::SeqCst)
-            && !self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).is_empty();
+        let must_have_templates =
+            self.has_history.load(Ordering::SeqCst) && !self.stored_template_versions.lock().is_empty();
         let secret = self.secret.get().map(|secret| secret.to_vec()).unwrap_or_default();
-        let markers = self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let markers = self.known_markers.lock().clone();
         let known_layout = if markers.is_empty() { LAYOUT_VERSION } else { LAYOUT_WITH_MARKERS };
         let mut args = vec![decimal_arg(known_layout), decimal_arg(self.key_names.shard_count()), secret.clone()];
         args.push(decimal_arg(must_have_templates));

@@ -1,7 +1,6 @@
 //! The journal of changes not yet published to sinks: 25 bytes per change, in the shard of its delivery.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -21,7 +20,7 @@ use crate::store::{RedisStore, ShardCall, successful_replies};
 #[async_trait]
 impl JournalStore for RedisStore {
     async fn register_sinks(&self, sinks: Vec<String>, unlisted_ttl: Duration) -> Result<()> {
-        self.sinks.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&sinks);
+        self.sinks.lock().clone_from(&sinks);
         let args: Vec<_> = ["follow".into(), unlisted_ttl.as_millis().to_string()]
             .into_iter()
             .chain(sinks)

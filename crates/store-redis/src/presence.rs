@@ -1,7 +1,7 @@
 //! Tracks which nodes are alive and which node is each shard's preferred claimer, because two nodes polling the same
 //! shard at once each find little work. Any node claims work that has stayed unclaimed for a while.
 
-use std::sync::{MutexGuard, PoisonError, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use belfry_core::observe::store_health::StoreHealthEvent;
@@ -11,6 +11,7 @@ use belfry_core::stored::MAX_NEWER_RETRY_DELAY;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::clock_skew::{MAX_SKEW_MS, skew_from_majority};
 use belfry_domain::{UnixMs, sha256};
+use parking_lot::MutexGuard;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::Result;
@@ -65,7 +66,7 @@ impl RedisStore {
     /// other nodes' and, if `is_worker`, shares the shards with them. It accepts and claims nothing until its first
     /// heartbeat is answered.
     pub async fn join(&self, node: &str, is_worker: bool) {
-        self.markers_at_join.get_or_init(|| self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        self.markers_at_join.get_or_init(|| self.known_markers.lock().clone());
         self.lock_clock_comparison().status = NodeClockStatus::NotCompared;
         let action = if is_worker { PresenceAction::Heartbeat } else { PresenceAction::ClockOnly };
         // A failed heartbeat is retried within a second.
@@ -75,7 +76,7 @@ impl RedisStore {
         heartbeat_supervisor.spawn("redis heartbeat", self.weak_self.clone(), move |store, context| {
             heartbeat_loop(store, node.clone(), action, context)
         });
-        *self.heartbeat_supervisor.lock().unwrap_or_else(PoisonError::into_inner) = Some(heartbeat_supervisor);
+        *self.heartbeat_supervisor.lock() = Some(heartbeat_supervisor);
         // Unlike the heartbeat, this task keeps running while the node drains. After a server loses data, the other
         // nodes wait only a limited time for this node to detect the loss and restore its claims.
         self.supervisor.spawn("redis shard check", self.weak_self.clone(), monitor_claimed_shards);
@@ -88,7 +89,7 @@ impl RedisStore {
     pub async fn leave(&self, node: &str) -> Result<()> {
         // Stop the heartbeat first. Otherwise the node would rejoin within a second, and the others would leave its
         // shards to it while it drains.
-        *self.heartbeat_supervisor.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.heartbeat_supervisor.lock() = None;
         self.report_presence(node, PresenceAction::Leave).await.map(drop)
     }
 
@@ -122,11 +123,11 @@ impl RedisStore {
     /// Hands this node's preferred shards to the workers that are not outdated, if there are any. Otherwise this node
     /// would always be first to claim the deliveries that it cannot send.
     pub(super) fn mark_outdated(&self) {
-        *self.outdated_until.lock().unwrap_or_else(PoisonError::into_inner) = self.clock.monotonic() + OUTDATED_PERIOD;
+        *self.outdated_until.lock() = self.clock.monotonic() + OUTDATED_PERIOD;
     }
 
     fn is_outdated(&self) -> bool {
-        self.clock.monotonic() < *self.outdated_until.lock().unwrap_or_else(PoisonError::into_inner)
+        self.clock.monotonic() < *self.outdated_until.lock()
     }
 
     /// Returns the worker nodes; for a heartbeat, only those that share the shards.
@@ -169,7 +170,7 @@ impl RedisStore {
     }
 
     fn lock_clock_comparison(&self) -> MutexGuard<'_, ClockComparison> {
-        self.clock_comparison.lock().unwrap_or_else(PoisonError::into_inner)
+        self.clock_comparison.lock()
     }
 
     /// Updates the clock status by comparing this node's clock with its peers' and the store's. `offset_ms` is how far

@@ -3,7 +3,6 @@
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
@@ -139,7 +138,7 @@ impl RedisStore {
             }
         }
         let Found { mut report, existing_keys, mut lane_heads, mirror_versions } = found;
-        *self.probed_keys.lock().unwrap_or_else(PoisonError::into_inner) = existing_keys;
+        *self.probed_keys.lock() = existing_keys;
         for (number, shard) in (0_u16..).zip(&self.shards) {
             shard.check_due_cache(&lane_heads.remove(&number).unwrap_or_default(), started_at, self.clock.now());
             // Only another claim request finds out what an unanswered one has taken.
@@ -263,7 +262,7 @@ impl RedisStore {
     }
 
     fn key_args(&self, keys: &[&WatchedKey<'_>]) -> Vec<Vec<u8>> {
-        let existing_keys = self.probed_keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let existing_keys = self.probed_keys.lock();
         keys.iter().map(|key| key.to_arg(&existing_keys)).collect()
     }
 }

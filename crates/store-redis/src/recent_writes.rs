@@ -2,10 +2,11 @@
 //! Failover recovery uses it to replay or report the writes that a server has lost.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::ports::deliveries::ClaimToken;
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
+use parking_lot::Mutex;
 
 /// How long settles and accepts stay in the log. An older write has either reached a replica or the disk, or was lost
 /// in a failure that the operator already knows about.
@@ -86,8 +87,8 @@ pub struct RecentWritesSnapshot {
 }
 
 impl RecentWrites {
-    fn lock_state(&self) -> std::sync::MutexGuard<'_, RecentWritesState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_state(&self) -> parking_lot::MutexGuard<'_, RecentWritesState> {
+        self.0.lock()
     }
 
     pub fn record_claim(&self, id: DeliveryId, claim: TrackedClaim) {

@@ -3,7 +3,7 @@
 //! is neither read nor written until it has been recovered: fences are raised above every fence seen, this node's
 //! claims and recent settles are replayed, and lost notifications are reported.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::observe::store_health::StoreHealthEvent;
@@ -85,7 +85,7 @@ impl RedisStore {
         let closing_error = || StoreError::Unavailable("the store is closing".into());
         let store = self.weak_self.upgrade().ok_or_else(closing_error)?;
         let recovery_result_rx = {
-            let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut tasks = self.tasks.lock();
             let (result_tx, result_rx) = tokio::sync::oneshot::channel();
             tasks.spawn(async move { drop(result_tx.send(store.run_recovery(shard).await)) });
             result_rx
@@ -187,7 +187,7 @@ impl RedisStore {
             quiet_ms,
             decimal_arg(must_refuse_claims),
         ];
-        args.extend(self.sinks.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().map(String::into_bytes));
+        args.extend(self.sinks.lock().iter().cloned().map(String::into_bytes));
         let reply = self.run_recovery_script(shard, &self.scripts.enter_era, Vec::new(), args).await?;
         let [sequence, era] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
         shard_state.observe_sequence(u64::try_from(replies::parse_i64(&sequence)?).unwrap_or(0));

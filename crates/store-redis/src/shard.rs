@@ -2,12 +2,13 @@
 //! work due.
 
 use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::{Lane, UnixMs};
+use parking_lot::Mutex;
 
 use crate::presence::WORK_STEALING_DELAY;
 use crate::recent_writes::RecentWrites;
@@ -120,23 +121,23 @@ impl Shard {
 
     #[must_use]
     pub fn era(&self) -> Option<Arc<str>> {
-        self.era.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.era.lock().clone()
     }
 
     #[must_use]
     pub fn has_era(&self) -> bool {
-        self.era.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.era.lock().is_some()
     }
 
     pub fn set_era(&self, era: String) {
-        *self.era.lock().unwrap_or_else(PoisonError::into_inner) = Some(era.into());
+        *self.era.lock() = Some(era.into());
     }
 
     /// Records the current server generation. Servers of a new generation may lack data this node has seen, so the era
     /// is marked unverified and the shard is not used until it has been recovered.
     pub fn observe_generation(&self, generation: u64) {
         if self.generation.swap(generation, Ordering::SeqCst) != generation {
-            let mut era = self.era.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut era = self.era.lock();
             if let Some(known_era) = era.as_mut().filter(|known_era| !known_era.ends_with(UNVERIFIED_ERA_SUFFIX)) {
                 *known_era = format!("{known_era}{UNVERIFIED_ERA_SUFFIX}").into();
             }
@@ -145,7 +146,7 @@ impl Shard {
 
     /// Suspends claims on this shard until `until`.
     pub fn pause(&self, until: MonotonicTime) {
-        let mut paused_until = self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut paused_until = self.paused_until.lock();
         *paused_until = until.max(*paused_until);
     }
 
@@ -189,13 +190,13 @@ impl Shard {
         !self.lock_unconfirmed_claims().is_empty()
     }
 
-    fn lock_unconfirmed_claims(&self) -> std::sync::MutexGuard<'_, VecDeque<UnconfirmedClaim>> {
-        self.unconfirmed_claims.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_unconfirmed_claims(&self) -> parking_lot::MutexGuard<'_, VecDeque<UnconfirmedClaim>> {
+        self.unconfirmed_claims.lock()
     }
 
     #[must_use]
     pub fn is_paused(&self, now: MonotonicTime) -> bool {
-        now < *self.paused_until.lock().unwrap_or_else(PoisonError::into_inner)
+        now < *self.paused_until.lock()
     }
 
     pub fn observe_sequence(&self, sequence: u64) {
@@ -218,7 +219,7 @@ impl Shard {
 
     /// Invalidates the cached due times, because work may have become due in any lane.
     pub fn wake(&self, now: UnixMs) {
-        let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut due_cache = self.due_cache.lock();
         due_cache.version += 1;
         if due_cache.due_states.is_empty() {
             // The previous wake-up has not been followed by a poll yet.
@@ -237,7 +238,7 @@ impl Shard {
     /// is unnecessary if `due_at` is in the future and no earlier than the lane's cached due time.
     #[must_use]
     pub fn record_enqueued(&self, (lane, is_isolated): (&Lane, bool), due_at: UnixMs, now: UnixMs) -> bool {
-        let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut due_cache = self.due_cache.lock();
         let cached_state = due_cache.due_states.get(&(lane.clone(), is_isolated));
         if !matches!(cached_state, Some(LaneDueState::DueAt(at)) if *at <= due_at) {
             drop(due_cache);
@@ -252,7 +253,7 @@ impl Shard {
     /// Records that a waiting delivery has left a lane. It may have been the earliest due, so the lane's cached due
     /// time is dropped.
     pub fn record_dequeued(&self, lane: &Lane) {
-        let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut due_cache = self.due_cache.lock();
         due_cache.version += 1;
         due_cache.due_states.retain(|(cached_lane, _), _| cached_lane != lane);
     }
@@ -271,18 +272,18 @@ impl Shard {
     /// Returns the cache version. Read it before a poll and pass it to [`Self::cache_due_states`] with the result.
     #[must_use]
     pub fn due_cache_version(&self) -> u64 {
-        self.due_cache.lock().unwrap_or_else(PoisonError::into_inner).version
+        self.due_cache.lock().version
     }
 
     /// Whether the lane's last poll reported an unclaimed delivery that this node could have claimed by `due_by`.
     #[must_use]
     pub fn had_work_due_by(&self, lane: &Lane, due_by: UnixMs) -> bool {
-        let polled_due_times = self.polled_due_times.lock().unwrap_or_else(PoisonError::into_inner);
+        let polled_due_times = self.polled_due_times.lock();
         polled_due_times.get(lane).is_some_and(|due_at| due_at.plus(self.claim_delay()) <= due_by)
     }
 
     fn record_polled_due_times(&self, due_states: &[((Lane, bool), LaneDueState)]) {
-        let mut polled_due_times = self.polled_due_times.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut polled_due_times = self.polled_due_times.lock();
         for ((lane, _), due_state) in due_states.iter().filter(|((_, is_isolated), _)| !is_isolated) {
             match due_state {
                 LaneDueState::DueAt(at) => polled_due_times.insert(lane.clone(), *at),
@@ -299,7 +300,7 @@ impl Shard {
         due_states: Vec<((Lane, bool), LaneDueState)>,
     ) {
         self.record_polled_due_times(&due_states);
-        let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut due_cache = self.due_cache.lock();
         if due_cache.version != version {
             return;
         }
@@ -315,7 +316,7 @@ impl Shard {
     /// Compares the cached due times with the lanes' heads, which a probe has read. Invalidates them if a wake-up was
     /// lost, and otherwise trusts them for longer.
     pub fn check_due_cache(&self, heads: &HashMap<(Lane, bool), UnixMs>, probed_at: MonotonicTime, now: UnixMs) {
-        let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut due_cache = self.due_cache.lock();
         let misses_work = heads
             .iter()
             .any(|(lane, head)| due_cache.due_states.get(lane).is_some_and(|cached| !cached.may_be_due(*head)));
@@ -329,7 +330,7 @@ impl Shard {
 
     /// Invalidates old cached due times, in case a wake-up was lost.
     pub fn expire_due_cache(&self, monotonic_now: MonotonicTime, now: UnixMs) {
-        let due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let due_cache = self.due_cache.lock();
         let is_stale =
             !due_cache.due_states.is_empty() && monotonic_now.saturating_sub(due_cache.polled_at) >= DUE_CACHE_TTL;
         drop(due_cache);
@@ -340,7 +341,7 @@ impl Shard {
 
     #[must_use]
     pub fn cached_due_state(&self, lane: &Lane, is_isolated: bool) -> LaneDueState {
-        let due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let due_cache = self.due_cache.lock();
         let due_state =
             due_cache.due_states.get(&(lane.clone(), is_isolated)).copied().unwrap_or(LaneDueState::Unknown);
         drop(due_cache);
@@ -354,7 +355,7 @@ impl Shard {
         match self.cached_due_state(lane, is_isolated) {
             due_state if delay.is_zero() => due_state,
             LaneDueState::Unknown => {
-                let due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+                let due_cache = self.due_cache.lock();
                 let due_before_wake = due_cache.due_before_wake.get(&(lane.clone(), is_isolated)).copied();
                 LaneDueState::DueAt(due_before_wake.unwrap_or(due_cache.woken_at).min(due_cache.woken_at).plus(delay))
             }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use belfry_core::loss_gate::LossGate;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
@@ -17,6 +17,7 @@ use belfry_core::store_rules::due::DueSignal;
 use belfry_core::system::SystemTasks;
 use belfry_core::worker::Supervisor;
 use belfry_domain::{DeliveryId, Lane, UnixMs};
+use parking_lot::Mutex;
 use redis::Value;
 use thiserror::Error;
 use tokio::task::JoinSet;
@@ -407,7 +408,7 @@ impl RedisStore {
             Ok(decoded) => return Some(decoded),
             Err(error) => error,
         };
-        let mut reported_ids = self.reported_unreadable.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reported_ids = self.reported_unreadable.lock();
         if reported_ids.len() < MAX_UNREADABLE_REPORTS && reported_ids.insert(id) {
             self.health_listener.report(StoreHealthEvent::Unreadable { delivery: id, error: error.to_string() });
             if reported_ids.len() == MAX_UNREADABLE_REPORTS {
@@ -470,7 +471,7 @@ impl RedisStore {
 
     /// Records a claim request, and returns whether this worker has already used this nonce.
     pub(super) fn check_duplicate_claim(&self, worker: &str, nonce: u64) -> bool {
-        let mut recent_requests = self.recent_claim_requests.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent_requests = self.recent_claim_requests.lock();
         if recent_requests.iter().any(|(seen_worker, seen_nonce)| seen_worker == worker && *seen_nonce == nonce) {
             return true;
         }

@@ -1,12 +1,13 @@
 //! The in-memory store, run inline on the calling task. Used by `serve --ephemeral` and by the simulation, which opens
 //! thousands of stores and must control every await point.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use belfry_core::ports::clock::Clock;
 use belfry_core::store_rules::due::DueSignal;
 use belfry_domain::UnixMs;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
@@ -31,10 +32,10 @@ impl InlineExecutor {
         }
     }
 
-    /// Ignores poisoning: at worst a panic left a transaction open, which the next one rolls back.
+    /// If a panic left a transaction open, the next one rolls it back.
     fn begin_operation(&self) -> MutexGuard<'_, SqliteCore> {
         self.operation_count.fetch_add(1, Ordering::Relaxed);
-        self.db.lock().unwrap_or_else(PoisonError::into_inner)
+        self.db.lock()
     }
 
     pub fn write<T>(&self, operation: impl FnOnce(&mut SqliteCore, UnixMs) -> Result<T>) -> StoreResult<T> {

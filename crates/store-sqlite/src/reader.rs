@@ -1,7 +1,9 @@
 //! Reader threads with read-only connections, so that a large search never delays an accept.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::errors::DbError;
 use belfry_core::ports::clock::Clock;
@@ -79,7 +81,7 @@ impl Reader {
     }
 
     fn recv_operation(&self) -> Option<Box<dyn ReadOperation>> {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         loop {
             match queue.blocking_recv()? {
                 ReaderCommand::Run(operation) => return Some(operation),

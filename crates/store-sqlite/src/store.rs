@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
@@ -38,6 +38,7 @@ use belfry_core::ports::suppressions::{
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::pace_share::PaceShares;
 use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
+use parking_lot::Mutex;
 
 use crate::accept::NewNotificationRows;
 use crate::database::{Result, SqliteCore};
@@ -279,7 +280,7 @@ impl PaceStore for SqliteStore {
         requests: Vec<ShareRequest>,
     ) -> StoreResult<Vec<u32>> {
         let now = self.executor.now();
-        let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shares = self.shares.lock();
         let mut allocate = |request: &ShareRequest| {
             shares.entry(request.provider.clone()).or_default().request(now, node, request_number, request)
         };

@@ -1,9 +1,11 @@
 //! The file-backed store: one writer thread, one syncer thread and a few reader threads, fed by bounded queues.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::errors::DbError;
 use crate::errors::StoreResult;

@@ -1,12 +1,13 @@
 //! Tracks which circuit breakers are open, based on telemetry events.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::UpstreamService;
+use parking_lot::{Mutex, MutexGuard};
 
 /// The open circuits, by provider and upstream service. The map is bounded, because the engine limits how many
 /// circuits it tracks and reports each evicted circuit as closed.
@@ -21,7 +22,7 @@ impl CircuitTracker {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, Option<UpstreamService>), OpenCircuit>> {
-        self.open_circuits.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open_circuits.lock()
     }
 
     pub fn list_open(&self) -> Vec<OpenCircuit> {

@@ -1,13 +1,14 @@
 //! Throttles log lines for recurring errors. While the store is unavailable, for example, every operation fails many
 //! times a second.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::observe::{BounceIgnoredReason, ProviderEvent, TelemetryEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_domain::ReasonCode;
+use parking_lot::Mutex;
 
 pub(super) struct ErrorLogThrottle {
     clock: Arc<dyn Clock>,
@@ -33,7 +34,7 @@ impl ErrorLogThrottle {
 
     /// Whether the event should be logged.
     pub fn should_log(&self, event: &TelemetryEvent) -> bool {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         match event {
             TelemetryEvent::StoreUnavailable { operation: _, error } => {
                 let should_log = state.store_errors.should_log(error.clone(), self.clock.monotonic());
@@ -79,7 +80,7 @@ pub(super) mod tests {
         }
 
         fn monotonic(&self) -> MonotonicTime {
-            *self.0.lock().unwrap()
+            *self.0.lock()
         }
 
         async fn sleep_until(&self, _until: MonotonicTime) {}
@@ -98,7 +99,7 @@ pub(super) mod tests {
         ] {
             assert!(is_logged("main", event) && !is_logged("main", event) && is_logged("other", event));
         }
-        *clock.0.lock().unwrap() += Duration::from_secs(60);
+        *clock.0.lock() += Duration::from_secs(60);
         assert!(is_logged("main", ProviderEvent::Misconfigured { reason: ReasonCode::ThirdPartyRefused }));
         // Events about individual devices are never throttled.
         assert!((0..2).all(|_| is_logged("main", ProviderEvent::TokensRestored { token_count: 1 })));
@@ -126,7 +127,7 @@ pub(super) mod tests {
                 && !throttle.should_log(&TelemetryEvent::StoreRecovered)
         );
         assert!(!failure_is_logged("refused"), "a second outage within a minute is not logged");
-        *clock.0.lock().unwrap() += Duration::from_secs(60);
+        *clock.0.lock() += Duration::from_secs(60);
         assert!(failure_is_logged("refused") && throttle.should_log(&TelemetryEvent::StoreRecovered));
     }
 }

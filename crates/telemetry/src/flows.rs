@@ -2,11 +2,11 @@
 //! at startup.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use belfry_core::observe::flows::{FlowEvent, FlowSide, FlowStatus, FlowStatuses};
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::ports::clock::MonotonicTime;
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -90,16 +90,11 @@ impl FlowTracker {
     }
 
     pub fn statuses(&self) -> FlowStatuses {
-        self.flows_by_name
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter()
-            .map(|(name, flow)| (name.clone(), flow.status.clone()))
-            .collect()
+        self.flows_by_name.lock().iter().map(|(name, flow)| (name.clone(), flow.status.clone())).collect()
     }
 
     pub fn observe(&self, side: FlowSide, name: &str, event: &FlowEvent, now: MonotonicTime) {
-        let mut flows = self.flows_by_name.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut flows = self.flows_by_name.lock();
         let flow = flows.entry((side, name.into())).or_insert_with(|| TrackedFlow {
             status: FlowStatus::default(),
             last_event_at: now,

@@ -1,10 +1,9 @@
 //! Log lines and metrics for the history store.
 
-use std::sync::{Mutex, PoisonError};
-
 use belfry_core::history_status::CHANGES_LOST_MESSAGE;
 use belfry_core::observe::HistoryEvent;
 use belfry_domain::UnixMs;
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -66,7 +65,7 @@ impl HistoryMetrics {
             }
             HistoryEvent::Moved { count: records } => {
                 self.moved_records.inc_by(*records as u64);
-                *self.last_logged_error.lock().unwrap_or_else(PoisonError::into_inner) = None;
+                *self.last_logged_error.lock() = None;
                 debug!(target: LOG_TARGET, fact = "history_moved", records, "moved records to the history store");
             }
             HistoryEvent::WentBack(loss) => {
@@ -94,8 +93,7 @@ impl HistoryMetrics {
             HistoryEvent::Measured { live_records, has_backlog } => self.record_backlog(*live_records, *has_backlog),
             HistoryEvent::Failed { operation, error: why } => {
                 self.failures.get_or_create(&[("operation", *operation)]).inc();
-                let previous_error =
-                    self.last_logged_error.lock().unwrap_or_else(PoisonError::into_inner).replace(why.clone());
+                let previous_error = self.last_logged_error.lock().replace(why.clone());
                 if previous_error.as_ref() != Some(why) {
                     warn!(target: LOG_TARGET, fact = "history_failed", operation, why, "background work on the history store failed and will be retried");
                 }

@@ -2,7 +2,6 @@
 //! alert sending and span export.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::history_status::{CHANGES_LOST_MESSAGE, RedisLoss};
@@ -19,6 +18,7 @@ use belfry_domain::ending::AlertRule;
 use belfry_domain::lane::OUTBOX_PROVIDER;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::{UnixMs, plural};
+use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
@@ -72,7 +72,7 @@ impl TrackedLoss {
 
 impl IncidentTracker {
     fn lock(&self) -> MutexGuard<'_, ObservedEvents> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Clears the certificate expiry times; a reload reports them again.
@@ -255,8 +255,7 @@ impl MonitoringMetrics {
     }
 
     pub fn observe(&self, event: &MonitoringEvent, now: MonotonicTime) {
-        let should_log =
-            |why: &str| self.log_throttle.lock().unwrap_or_else(PoisonError::into_inner).should_log(why.into(), now);
+        let should_log = |why: &str| self.log_throttle.lock().should_log(why.into(), now);
         let (counter, result, count) = match event {
             MonitoringEvent::SpansExported { count } => (&self.spans, "exported", *count),
             MonitoringEvent::SpansFailed { count, error: why } => {

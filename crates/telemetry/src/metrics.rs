@@ -1,7 +1,6 @@
 //! Updates counters and histograms from telemetry events. The match is exhaustive, so a new event type does not compile
 //! until it is handled here.
 
-use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
 use belfry_core::history_status::HistoryFault;
@@ -12,6 +11,7 @@ use belfry_core::ports::deliveries::QueueDepths;
 use belfry_domain::UnixMs;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::timeline::EntryPoint;
+use parking_lot::RwLock;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -80,26 +80,26 @@ impl Metrics {
     }
 
     pub fn set_label_names(&self, label_names: LabelNames) {
-        *self.label_names.write().unwrap_or_else(PoisonError::into_inner) = label_names;
+        *self.label_names.write() = label_names;
     }
 
     fn class_label(&self, name: &str) -> Label {
-        self.label_names.read().unwrap_or_else(PoisonError::into_inner).class(name)
+        self.label_names.read().class(name)
     }
 
     fn provider_label(&self, name: &str) -> Label {
-        self.label_names.read().unwrap_or_else(PoisonError::into_inner).provider(name)
+        self.label_names.read().provider(name)
     }
 
     fn cap_label(&self, name: &str) -> Label {
-        self.label_names.read().unwrap_or_else(PoisonError::into_inner).cap(name)
+        self.label_names.read().cap(name)
     }
 
     fn set_queue_depths(&self, depths: &QueueDepths, now: UnixMs) {
         // Reading the depths shows that the store is up. This is the only recovery signal for a failure that happened
         // outside a worker loop.
         self.families.store_up.set(1);
-        self.queue_depth.set(depths, now, &self.label_names.read().unwrap_or_else(PoisonError::into_inner));
+        self.queue_depth.set(depths, now, &self.label_names.read());
     }
 
     pub fn render(&self) -> String {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, PoisonError};
 
 use belfry_core::ports::deliveries::{LaneDepth, QueueDepths};
 use belfry_domain::UnixMs;
+use parking_lot::Mutex;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
@@ -74,7 +74,7 @@ impl DepthGauges {
             self.sending.get_or_create(labels).set(to_gauge_value(totals.sending_count));
             self.oldest_due_age.get_or_create(labels).set(age_seconds(totals.oldest_due_at, now));
         }
-        let mut exported_lanes = self.exported_lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut exported_lanes = self.exported_lanes.lock();
         for removed_labels in exported_lanes.iter().filter(|labels| !totals_by_lane.contains_key(*labels)) {
             self.due.remove(removed_labels);
             self.waiting.remove(removed_labels);

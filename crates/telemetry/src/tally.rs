@@ -1,13 +1,12 @@
 //! Turns telemetry events into the dashboard's counters and annotations (notes about events such as a reload).
 
-use std::sync::{Mutex, PoisonError};
-
 use belfry_core::observe::counters::{OMITTED_ANNOTATIONS, Tally, WORKFLOW_RUNS, WORKFLOW_TRIGGERS};
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::observe::{PauseEvent, ProviderEvent, TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::step::StepTelemetry;
+use parking_lot::Mutex;
 
 const MAX_ANNOTATIONS: usize = 32;
 /// Upper bounds of the buckets for the age of duplicate requests, in seconds.
@@ -30,11 +29,11 @@ impl TallyCollector {
     }
 
     fn with_tally<T>(&self, update: impl FnOnce(&mut Tally) -> T) -> T {
-        update(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).tally)
+        update(&mut self.0.lock().tally)
     }
 
     fn increment(&self, name_parts: &[&str], amount: u64) {
-        let State { tally, counter_name } = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let State { tally, counter_name } = &mut *self.0.lock();
         counter_name.clear();
         counter_name.extend(name_parts.iter().flat_map(|part| ["/", part]).skip(1));
         tally.counters.add(counter_name, amount);

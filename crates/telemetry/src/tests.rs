@@ -1,5 +1,5 @@
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::history_status::HistoryFault;
@@ -16,6 +16,7 @@ use belfry_domain::outcome::{OutcomeKind, ReasonCode};
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::timeline::{EntryPoint, ReceiptKind};
 use belfry_domain::{ChannelKind, DeliveryId, Lane, NotificationId, Priority, UnixMs};
+use parking_lot::Mutex;
 use tracing_subscriber::fmt::MakeWriter;
 
 use crate::*;
@@ -426,7 +427,7 @@ struct LogBuffer(Arc<Mutex<Vec<u8>>>);
 
 impl io::Write for LogBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
+        self.0.lock().extend_from_slice(bytes);
         Ok(bytes.len())
     }
 
@@ -452,10 +453,10 @@ fn capture_logs(record: impl Fn()) -> Vec<serde_json::Value> {
     tracing::subscriber::with_default(tracing_subscriber::registry().with(filter).with(layer), || {
         record();
         tracing::callsite::rebuild_interest_cache();
-        buffer.0.lock().unwrap().clear();
+        buffer.0.lock().clear();
         record();
     });
-    let text = String::from_utf8(buffer.0.lock().unwrap().clone()).unwrap();
+    let text = String::from_utf8(buffer.0.lock().clone()).unwrap();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 

@@ -12,7 +12,7 @@ pub(super) struct WorkerMonitor {
     pub registry: WorkerRegistry,
     stalled: Family<[(&'static str, &'static str); 1], Gauge>,
     /// Held during a scrape, so that a concurrent one never sees the gauges half rebuilt.
-    scrape_lock: std::sync::Mutex<()>,
+    scrape_lock: parking_lot::Mutex<()>,
 }
 
 impl WorkerMonitor {

@@ -1,7 +1,7 @@
 //! Runs a render where its template belongs: on a template thread, or in the sandbox.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 use belfry_core::message::RenderedContent;
 use belfry_domain::ChannelKind;
@@ -122,7 +122,6 @@ fn render_in_process(
         let current_file = current_file.clone();
         move || render_content(&inputs, channel, &slot, Some(&template), &current_file, number_check)
     };
-    thread_pool::run(abandoned_renders, job).unwrap_or_else(|job_error| {
-        Err(timeout_error(&current_file.lock().unwrap_or_else(PoisonError::into_inner), &describe_job_error(job_error)))
-    })
+    thread_pool::run(abandoned_renders, job)
+        .unwrap_or_else(|job_error| Err(timeout_error(&current_file.lock(), &describe_job_error(job_error))))
 }

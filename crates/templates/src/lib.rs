@@ -57,13 +57,14 @@ mod whatsapp;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::{fs, io};
 
 use belfry_core::message::RenderedContent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::installation::TemplateSnapshot;
 use belfry_domain::notification::TemplateRef;
+use parking_lot::Mutex;
 
 use files::TemplateFiles;
 use folder::FolderContents;
@@ -270,7 +271,7 @@ impl TemplateCatalog {
         let template = compile_stored(files)?;
         let version = template.version.clone();
         if self.find_version(&version).is_none() {
-            let mut old_versions = self.old_versions.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut old_versions = self.old_versions.lock();
             if old_versions.len() >= MAX_OLD_VERSIONS {
                 old_versions.pop_front();
             }
@@ -283,7 +284,7 @@ impl TemplateCatalog {
         if let Some(template) = self.by_version.get(version) {
             return Some(Arc::clone(template));
         }
-        let old_versions = self.old_versions.lock().unwrap_or_else(PoisonError::into_inner);
+        let old_versions = self.old_versions.lock();
         old_versions.iter().find(|template| template.version == version).map(Arc::clone)
     }
 }

@@ -2,12 +2,13 @@
 //! after any crash, which makes it safe to repeat.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::message::{Attachment, EmailMessage, RenderedContent, mail as mail_rules};
 use belfry_domain::ChannelKind;
 use minijinja::Value;
 use minijinja::value::merge_maps;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -436,7 +437,7 @@ impl<'a> TemplateRenderer<'a> {
 
     fn render_file_with(&self, path: &str, max_bytes: usize, text_length: TextLength) -> Result<String, RenderError> {
         let RenderSettings { inputs, rules, current_file, .. } = self.settings;
-        path.clone_into(&mut current_file.lock().unwrap_or_else(PoisonError::into_inner));
+        path.clone_into(&mut current_file.lock());
         let file_locale = self.template.language_of(path);
         let reader_locale = inputs.locale.as_deref().filter(|_| rules != RenderRules::V1);
         let language = reader_locale

@@ -7,10 +7,11 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Time limit for a running job. Rendering normally takes a few milliseconds, and the fuel limit alone bounds most jobs
@@ -88,7 +89,7 @@ struct JobQueueState {
 impl JobQueue {
     /// Adds a job. Returns `false` if the queue is full.
     fn push(&self, job: Job) -> bool {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         if state.jobs.len() >= MAX_QUEUED_JOBS {
             return false;
         }
@@ -102,7 +103,7 @@ impl JobQueue {
     /// Blocks until there is a job for `worker`, the current thread.
     fn pop(&self, worker: &Thread) -> Job {
         loop {
-            let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut state = self.0.lock();
             // Remove this worker from the idle list, where it remains after a spurious wake-up.
             state.idle_workers.retain(|idle_worker| idle_worker.id() != worker.id());
             if let Some(job) = state.jobs.pop_front() {
@@ -165,7 +166,7 @@ fn spawn_worker() {
 impl Pool {
     /// Marks the job as abandoned and tries to replace its thread. Returns `false` if the job is no longer running.
     fn abandon(&self, state: &JobState) -> bool {
-        let mut abandoned_threads = self.abandoned_threads.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut abandoned_threads = self.abandoned_threads.lock();
         if !state.transition(RUNNING, ABANDONED) {
             return false;
         }
@@ -181,7 +182,7 @@ impl Pool {
 
     /// Records the end of a job. Returns `true` if the thread stays in the pool, `false` if it has been replaced.
     fn finish_job(&self, state: &JobState) -> bool {
-        let mut abandoned_threads = self.abandoned_threads.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut abandoned_threads = self.abandoned_threads.lock();
         if state.transition(RUNNING, DONE) {
             return true;
         }

@@ -1,9 +1,10 @@
 //! Builds the components in layers. Each depends only on components that are built before it.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use belfry_core::records::Records;
 use belfry_core::work_queue::QueuedWork;
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::batches::Batches;

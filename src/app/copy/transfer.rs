@@ -1,7 +1,7 @@
 //! Moves the items, and compares their numbers.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::ensure;
 use async_trait::async_trait;
@@ -17,6 +17,7 @@ use belfry_history::RecordHasher;
 use belfry_store_postgres::PostgresRecords;
 use belfry_store_redis::copy::RedisCopy;
 use belfry_workflows::runs::trigger_counter_shares;
+use parking_lot::Mutex;
 
 use super::finished::FinishedRecords;
 use super::memory::estimate_bytes;
@@ -62,7 +63,7 @@ impl<'a> Tally<'a> {
     fn add(&self, items: &[Item]) -> Result<(), StoreError> {
         let bytes = items.iter().map(|item| estimate_bytes(item, self.moves_finished)).sum();
         self.redis_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         items.iter().filter_map(Item::kind).for_each(|kind| *counts.entry(kind).or_default() += 1);
         (self.observer)(Event::Progress { phase: self.phase, done: counts.values().sum(), total: self.total })
     }
@@ -75,7 +76,7 @@ impl<'a> Tally<'a> {
     }
 
     fn into_counts(self) -> Counts {
-        self.counts.into_inner().unwrap_or_else(PoisonError::into_inner)
+        self.counts.into_inner()
     }
 }
 

@@ -1,7 +1,6 @@
 //! The `store copy` command.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context as _;
 use belfry_cli::exit::{CommandError, Exit};
@@ -9,6 +8,7 @@ use belfry_cli::progress::Progress;
 use belfry_cli::terminal::{Format, format_table, print, print_json};
 use belfry_core::ports::StoreError;
 use clap::Args;
+use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::app::copy::{self, Abandoned, Event, InUseError, Phase, Report};
@@ -100,7 +100,7 @@ async fn copy_with_progress(from: &Config, to: &Config) -> anyhow::Result<Report
     let shown = Mutex::new((None, Progress::new("", None)));
     let show = |event| {
         let Event::Progress { phase, done, total } = event else { return Ok(()) };
-        let (shown_phase, progress) = &mut *shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let (shown_phase, progress) = &mut *shown.lock();
         if shown_phase.replace(phase) != Some(phase) {
             let unit = match phase {
                 Phase::CheckingKeys => "items checked for their encryption key",
@@ -114,7 +114,7 @@ async fn copy_with_progress(from: &Config, to: &Config) -> anyhow::Result<Report
         Ok(())
     };
     let result = copy::copy(from, to, &show).await;
-    shown.lock().unwrap_or_else(PoisonError::into_inner).1.finish();
+    shown.lock().1.finish();
     result
 }
 

@@ -8,7 +8,7 @@ mod send;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
@@ -23,6 +23,7 @@ use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, Lane, Priority, UnixMs, derive_key};
 use futures::stream::{FuturesUnordered, StreamExt};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use self::ledger::{AlertLedger, AlertNotice, Observation};
@@ -261,7 +262,7 @@ impl Alerts {
     }
 
     fn lock_unsaved_results(&self) -> MutexGuard<'_, Vec<(AlertNotice, bool)>> {
-        self.unsaved_results.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unsaved_results.lock()
     }
 
     /// Records unsaved results and deregisters this node. Call after the last check, so that nothing is sent twice and

@@ -5,9 +5,10 @@
 //! process it. A slow template can prolong this second phase, so one sender gets only half of that memory.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The default size of the budget, which leaves half of a 512 MiB container to the rest of the server.
@@ -119,7 +120,7 @@ impl ProcessingPool {
     }
 
     fn share_of(&self, key: &Arc<str>) -> Arc<Semaphore> {
-        let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shares = self.shares.lock();
         shares.get(key).and_then(Weak::upgrade).unwrap_or_else(|| {
             shares.retain(|_, share| share.strong_count() > 0);
             let share = Arc::new(Semaphore::new(self.total_permits as usize / 2));
@@ -189,7 +190,7 @@ impl BodyBudget {
     }
 
     fn lock_received(&self) -> MutexGuard<'_, ReceivedBytes> {
-        self.0.received.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.received.lock()
     }
 }
 

@@ -1,10 +1,10 @@
 //! Caches whether deliveries are on hold after a restore.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::UnixMs;
+use parking_lot::Mutex;
 
 use crate::state::Api;
 
@@ -17,11 +17,11 @@ pub struct HoldCache(Mutex<Option<(MonotonicTime, Option<UnixMs>)>>);
 
 impl HoldCache {
     fn get(&self) -> Option<(MonotonicTime, Option<UnixMs>)> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 
     pub(crate) fn set(&self, entry: Option<(MonotonicTime, Option<UnixMs>)>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = entry;
+        *self.0.lock() = entry;
     }
 }
 

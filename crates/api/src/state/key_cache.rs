@@ -1,12 +1,13 @@
 //! The API keys that this node has recently found valid.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_request::caller::Caller;
+use parking_lot::Mutex;
 
 use super::body_budget::BodySender;
 
@@ -45,7 +46,7 @@ impl KeyCache {
     }
 
     pub(crate) fn get(&self, key_hash: &str, now: MonotonicTime) -> Option<Identity> {
-        let keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let keys = self.keys.lock();
         keys.get(key_hash)
             .filter(|(_, cached_at)| now.saturating_sub(*cached_at) < self.ttl)
             .map(|(identity, _)| identity.clone())
@@ -53,11 +54,11 @@ impl KeyCache {
 
     /// Evicts a key that was revoked on this node, so that its next use is checked against the store.
     pub fn evict(&self, key_hash: &str) {
-        self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner).remove(key_hash);
+        self.keys.lock().remove(key_hash);
     }
 
     pub(crate) fn put(&self, identity: &Identity, now: MonotonicTime) {
-        let mut keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut keys = self.keys.lock();
         if keys.len() >= MAX_CACHED_KEYS {
             keys.retain(|_, (_, cached_at)| now.saturating_sub(*cached_at) < self.ttl);
         }

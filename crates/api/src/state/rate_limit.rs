@@ -2,8 +2,8 @@
 //! it has been validated, so that invalid tokens use no memory here.
 
 use std::num::NonZeroU32;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
@@ -12,6 +12,7 @@ use belfry_domain::Pace;
 use governor::middleware::StateInformationMiddleware;
 use governor::state::keyed::HashMapStateStore;
 use governor::{Quota, RateLimiter};
+use parking_lot::Mutex;
 
 /// Returns the current rate limit, or `None` if there is none.
 pub type CurrentRateLimit = Arc<dyn Fn() -> Option<Pace> + Send + Sync>;
@@ -101,7 +102,7 @@ impl ApiRateLimiter {
     /// Returns the state for the current limit. When the limit changes, every key starts again with a full burst.
     fn current_state(&self) -> Option<Arc<LimiterState>> {
         let limit = (self.limit)();
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.as_ref().map(|state| state.limit) != limit {
             *state = limit.map(|limit| Arc::new(LimiterState::new(limit, self.clock.clone())));
         }
@@ -178,11 +179,11 @@ pub struct RateLimitHeaders(Arc<Mutex<Option<RateLimitStatus>>>);
 
 impl RateLimitHeaders {
     pub fn set(&self, status: Option<RateLimitStatus>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = status;
+        *self.0.lock() = status;
     }
 
     #[must_use]
     pub fn get(&self) -> Option<RateLimitStatus> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 }

@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_domain::Key;
+use parking_lot::Mutex;
 
 const MAX_STREAMS_PER_INBOX: usize = 16;
 
@@ -38,7 +39,7 @@ impl StreamBudget {
 
     /// Returns a permit, or which limit was reached.
     pub(crate) fn acquire(self: &Arc<Self>, tenant: &str, inbox: Key) -> Result<StreamPermit, &'static str> {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         let free_count = self.limit - counts.total;
         if free_count == 0 {
             return Err("Too many streams are open on this node (http.max_streams).");
@@ -66,7 +67,7 @@ impl StreamBudget {
 
 impl Drop for StreamPermit {
     fn drop(&mut self) {
-        let mut counts = self.budget.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.budget.counts.lock();
         counts.total -= 1;
         decrement(&mut counts.by_tenant, &self.tenant);
         decrement(&mut counts.by_inbox, &self.inbox);

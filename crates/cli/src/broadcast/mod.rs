@@ -7,7 +7,7 @@ mod send;
 mod view;
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_api::broadcasts::view::{AudienceUploadView, BroadcastView, PreviewView};
@@ -15,6 +15,7 @@ use belfry_client::{Method, Page, Pager, Request};
 use belfry_domain::BroadcastId;
 use belfry_tables::RowQuestion;
 use clap::{Args, Subcommand};
+use parking_lot::Mutex;
 use serde_json::json;
 
 use super::CommandContext;
@@ -257,13 +258,11 @@ impl BroadcastClient {
         let bytes_to_kib = |bytes: u64| usize::try_from(bytes.div_ceil(1024)).unwrap_or(usize::MAX);
         let progress = Arc::new(Mutex::new(Progress::new("KiB", Some(bytes_to_kib(length)))));
         let shared_progress = Arc::clone(&progress);
-        let on_progress = move |bytes| {
-            shared_progress.lock().unwrap_or_else(PoisonError::into_inner).update(bytes_to_kib(bytes), None)
-        };
+        let on_progress = move |bytes| shared_progress.lock().update(bytes_to_kib(bytes), None);
         let request =
             audience_request(id, &query).header("Content-Type", content_type).header("Content-Encoding", encoding);
         let response = self.client.upload(request, file, on_progress).await;
-        progress.lock().unwrap_or_else(PoisonError::into_inner).finish();
+        progress.lock().finish();
         response?.error_for_status_with_flags(&|pointer| {
             Some(if pointer == "/header" { "the header " } else { "the file " }.to_owned())
         })

@@ -1,13 +1,14 @@
 //! Typed access to [`DocumentStore`], encrypted before the store sees the data.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_domain::endpoint::Endpoint;
 use belfry_domain::login_code::LoginCodeState;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -331,7 +332,7 @@ impl Vault {
 
     /// Returns the lock with which this node's writers of `key` take turns.
     pub fn update_lock(&self, key: Key) -> Arc<Semaphore> {
-        let mut locks = self.update_locks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.update_locks.lock();
         locks.retain(|_, weak| weak.strong_count() > 0);
         let semaphore = locks.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));
         locks.insert(key, Arc::downgrade(&semaphore));

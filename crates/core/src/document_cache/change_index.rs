@@ -6,12 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_domain::{Key, KeyKind, derive_key, sha256};
 use futures::FutureExt as _;
 use futures::future::{select, select_ok, try_join};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 
 use super::{MAX_STALENESS, Result, SLOW_READ};
@@ -182,7 +183,7 @@ impl ChangeIndex {
     }
 
     fn lock(&self) -> MutexGuard<'_, CachedIndex> {
-        self.cached_index.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cached_index.lock()
     }
 }
 

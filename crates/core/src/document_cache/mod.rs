@@ -9,11 +9,12 @@ mod change_index;
 mod tests;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_domain::Key;
 use futures::future::{Either, select};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::crypto::vault::{Document, Vault};
 use crate::ports::StoreError;
@@ -206,7 +207,7 @@ impl<T: Document + Sync> DocumentCache<T> {
     }
 
     fn lock(&self) -> MutexGuard<'_, CacheState<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

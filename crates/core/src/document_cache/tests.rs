@@ -33,7 +33,7 @@ fn shard_of(key: Key) -> u8 {
 
 impl FakeStoreAndClock {
     async fn apply_shard_fault(&self, key: Key) -> Result<()> {
-        let fault = self.faults.lock().unwrap().get(&shard_of(key)).copied();
+        let fault = self.faults.lock().get(&shard_of(key)).copied();
         match fault {
             None => Ok(()),
             Some(Fault::Fails) => Err(StoreError::Unavailable("the shard is down".into())),
@@ -42,7 +42,7 @@ impl FakeStoreAndClock {
     }
 
     fn set_faulty_shards(&self, shards: impl IntoIterator<Item = u8>, fault: Fault) {
-        *self.faults.lock().unwrap() = shards.into_iter().map(|shard| (shard, fault)).collect();
+        *self.faults.lock() = shards.into_iter().map(|shard| (shard, fault)).collect();
     }
 
     fn advance(&self, duration: Duration) {
@@ -54,7 +54,7 @@ impl FakeStoreAndClock {
 impl DocumentStore for FakeStoreAndClock {
     async fn swap_document(&self, key: DocumentKey, expected: &[u8], next: &[u8], _: Option<Duration>) -> Result<bool> {
         self.apply_shard_fault(key.key).await?;
-        let mut documents = self.documents.lock().unwrap();
+        let mut documents = self.documents.lock();
         let stored = documents.entry(key.key).or_default();
         let is_expected = version_stamp(stored) == expected;
         if is_expected {
@@ -68,7 +68,7 @@ impl DocumentStore for FakeStoreAndClock {
         let mut results = Vec::new();
         for key in keys {
             let fault_result = self.apply_shard_fault(key).await;
-            let stored = self.documents.lock().unwrap().get(&key).cloned().unwrap_or_default();
+            let stored = self.documents.lock().get(&key).cloned().unwrap_or_default();
             let stored = if part == DocumentPart::Stamp { version_stamp(&stored).to_vec() } else { stored };
             results.push(fault_result.map(|()| stored));
         }
@@ -184,7 +184,7 @@ async fn a_change_is_acknowledged_only_if_every_copy_of_the_index_has_it() {
 async fn documents_stay_visible_when_an_index_copy_is_lost_and_a_write_repairs_it() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
     put(&new_node(&fake_store), &owner(0), 1).await.unwrap();
-    fake_store.documents.lock().unwrap().retain(|key, _| key.as_bytes()[..2] != [0, 0]);
+    fake_store.documents.lock().retain(|key, _| key.as_bytes()[..2] != [0, 0]);
     let writer = new_node(&fake_store);
     assert_eq!(get(&writer, &owner(0)).await, Ok(Some(1)));
     put(&writer, &owner(0), 2).await.unwrap();

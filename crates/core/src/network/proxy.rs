@@ -1,11 +1,12 @@
 //! An HTTP proxy's address and login.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderValue;
+use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use reqwest::Url;
 
@@ -81,11 +82,11 @@ impl Proxy {
     /// rejected the login.
     #[must_use]
     pub fn problem(&self) -> Option<String> {
-        self.problem.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.problem.lock().clone()
     }
 
     pub fn set_problem(&self, problem: Option<&str>) {
-        *self.problem.lock().unwrap_or_else(PoisonError::into_inner) = problem.map(str::to_owned);
+        *self.problem.lock() = problem.map(str::to_owned);
     }
 
     pub(super) fn url_with_login(&self) -> Url {

@@ -2,12 +2,12 @@
 //! lock, and allocates nothing once its groups exist.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use belfry_domain::ending::{AlertRule, MissCause};
 use belfry_domain::funnel::{Stage, Stages};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, DeliveryId, Notification, NotificationId, Transition, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::counters::ROUTE_PREFIX;
 use super::funnels::{Funnel, Funnels, Source};
@@ -155,7 +155,7 @@ impl OutcomeCounter {
     }
 
     fn lock(&self) -> MutexGuard<'_, OutcomeTally> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,9 +1,9 @@
 //! The probe and its workers in virtual time. No wake-up is ever sent, so the probe alone must find the work.
 
 use std::future::pending;
-use std::sync::Mutex;
 
 use belfry_domain::UnixMs;
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::*;
@@ -72,12 +72,12 @@ impl Node {
     }
 
     async fn probe(self: Arc<Self>) -> Result<ProbeReport, StoreError> {
-        *self.probe_count.lock().unwrap() += 1;
+        *self.probe_count.lock() += 1;
         let mut report = ProbeReport::default();
         for work in WORKS {
             report.add_due(work, None);
         }
-        let store = self.store.lock().unwrap().clone();
+        let store = self.store.lock().clone();
         match store {
             Store::Idle => {}
             Store::Due(work, at) => report.add_due(work, Some(at)),
@@ -91,15 +91,15 @@ impl Node {
     async fn run_worker(self: Arc<Self>, work: Work, context: WorkerContext) {
         let mut wake = context.wake_on(work);
         loop {
-            self.polls.lock().unwrap().push((work, self.now()));
+            self.polls.lock().push((work, self.now()));
             wake.sleep(SECOND).await;
         }
     }
 
     async fn polls_during(&self, store: Store, duration: Duration) -> Vec<(Work, UnixMs)> {
-        *self.store.lock().unwrap() = store;
+        *self.store.lock() = store;
         sleep(duration).await;
-        std::mem::take(&mut *self.polls.lock().unwrap())
+        std::mem::take(&mut *self.polls.lock())
     }
 }
 
@@ -110,9 +110,9 @@ fn poll_times(polls: &[(Work, UnixMs)], work: Work) -> Vec<i64> {
 #[tokio::test(start_paused = true)]
 async fn an_idle_minute_takes_sixty_probes_and_one_poll_per_worker() {
     let (node, _supervisor) = Node::start(SECOND).await;
-    *node.probe_count.lock().unwrap() = 0;
+    *node.probe_count.lock() = 0;
     let polls = node.polls_during(Store::Idle, 60 * SECOND).await;
-    assert_eq!(*node.probe_count.lock().unwrap(), 60);
+    assert_eq!(*node.probe_count.lock(), 60);
     assert_eq!(WORKS.map(|work| poll_times(&polls, work).len()), [1; 3]);
 }
 

@@ -1,9 +1,10 @@
 //! The health of a node's workers. It is evaluated by whoever asks, so it also shows a worker that blocks its thread.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::ports::clock::MonotonicTime;
@@ -46,13 +47,13 @@ impl WorkerRegistry {
     }
 
     pub(super) fn register(&self, worker: &Arc<WorkerState>) {
-        let mut workers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut workers = self.0.lock();
         workers.retain(|worker| worker.strong_count() > 0);
         workers.push(Arc::downgrade(worker));
     }
 
     fn running(&self) -> Vec<Arc<WorkerState>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade).collect()
+        self.0.lock().iter().filter_map(Weak::upgrade).collect()
     }
 }
 
@@ -105,6 +106,6 @@ impl WorkerState {
     }
 
     fn lock_progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.lock()
     }
 }

@@ -1,9 +1,9 @@
 use std::future::{pending, poll_fn};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
 use belfry_domain::UnixMs;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::*;
@@ -28,8 +28,8 @@ impl TestNode {
 
     fn advance(&self, duration: Duration) {
         for _ in 0..duration.as_millis() / TICK.as_millis() {
-            self.tasks.lock().unwrap().retain_mut(|task| task.now_or_never().is_none());
-            *self.now.lock().unwrap() += TICK;
+            self.tasks.lock().retain_mut(|task| task.now_or_never().is_none());
+            *self.now.lock() += TICK;
         }
     }
 
@@ -45,7 +45,7 @@ impl Clock for TestNode {
     }
 
     fn monotonic(&self) -> MonotonicTime {
-        *self.now.lock().unwrap()
+        *self.now.lock()
     }
 
     async fn sleep_until(&self, until: MonotonicTime) {
@@ -55,14 +55,14 @@ impl Clock for TestNode {
 
 impl TaskSpawner for TestNode {
     fn spawn(&self, _name: &'static str, task: BoxFuture) {
-        self.tasks.lock().unwrap().push(task);
+        self.tasks.lock().push(task);
     }
 }
 
 impl TelemetrySink for TestNode {
     fn record(&self, event: &TelemetryEvent) {
         assert!(matches!(event, TelemetryEvent::TaskPanicked { task: "worker" }));
-        self.panic_times_ms.lock().unwrap().push(self.monotonic().as_millis());
+        self.panic_times_ms.lock().push(self.monotonic().as_millis());
     }
 
     fn workers(&self) -> Option<&WorkerRegistry> {
@@ -82,7 +82,7 @@ fn a_panicking_worker_restarts_with_backoff_and_is_stalled_until_it_completes_a_
     node.advance(Duration::from_millis(500));
     assert_eq!(node.stall("worker"), None);
     node.advance(Duration::from_secs(6));
-    assert_eq!(*node.panic_times_ms.lock().unwrap(), [0, 250, 750, 1_750, 3_750, 5_750]);
+    assert_eq!(*node.panic_times_ms.lock(), [0, 250, 750, 1_750, 3_750, 5_750]);
     assert_eq!(node.stall("worker"), Some(Stall::Panicking));
 
     is_broken.store(false, Ordering::SeqCst);

@@ -4,9 +4,9 @@
 //! at its own interval and reports the store's errors itself.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::WorkerContext;
@@ -32,7 +32,7 @@ pub struct Findings {
 
 impl Findings {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Work, Finding>> {
-        self.by_work.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_work.lock()
     }
 
     pub(super) fn publish(&self, states: BTreeMap<Work, WorkState>, now: MonotonicTime, expires_at: MonotonicTime) {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasher as _, RandomState};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
@@ -11,6 +11,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{NewNotification, Owner};
 use belfry_core::timeout::with_timeout;
 use belfry_domain::{ChannelKind, Key, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::Result;
@@ -67,7 +68,7 @@ impl UsageStore {
     }
 
     fn next_writes(&self) -> MutexGuard<'_, HashMap<u64, UnixMs>> {
-        self.next_writes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.next_writes.lock()
     }
 
     /// Returns what to pass to [`Self::record`], which is usually nothing. Concurrent callers get different entries.

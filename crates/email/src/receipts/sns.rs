@@ -3,7 +3,6 @@
 //! from the SNS host of that topic's region.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -16,6 +15,7 @@ use belfry_provider_kit::setting::{ConfigError, config_error};
 use belfry_provider_kit::url;
 use bytes::Bytes;
 use http::Request;
+use parking_lot::Mutex;
 use ring::signature;
 use ring::signature::UnparsedPublicKey;
 use serde_json::Value;
@@ -135,7 +135,7 @@ impl SnsVerifier {
         certificate_id
             .filter(|certificate_id| is_valid_aws_name(certificate_id, 64))
             .ok_or(MailReceiptError::Unverified)?;
-        let keys = || self.cached_keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let keys = || self.cached_keys.lock();
         let cached_key =
             || keys().iter().find(|(url, _)| url == certificate_url).map(|(_, key_bytes)| key_bytes.clone());
         if let Some(key_bytes) = cached_key() {

@@ -1,7 +1,7 @@
 //! The credentials with which a new SMTP connection logs in: a password, or an OAuth access token.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -10,6 +10,7 @@ use belfry_provider_kit::kind::RetainedState;
 use belfry_provider_kit::oauth2::{AccessToken, AccessTokenError, OAuth2Tokens};
 use belfry_provider_kit::setting::{ConfigError, config_error, reread_secret};
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
+use parking_lot::{Mutex, MutexGuard};
 use secrecy::{ExposeSecret as _, SecretString};
 
 use super::config::{AuthMechanism, SmtpConfig};
@@ -176,6 +177,6 @@ impl LoginSource {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Arc<SmtpLogin>>> {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+        self.latest.lock()
     }
 }

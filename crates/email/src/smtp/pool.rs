@@ -1,9 +1,10 @@
 //! Pools open connections between messages. A call owns the connection that it takes: if the call is dropped midway,
 //! the connection is closed and never returned.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -32,8 +33,7 @@ struct IdleConnections {
 
 impl SmtpPoolState {
     fn lock(&self) -> MutexGuard<'_, IdleConnections> {
-        // Poisoning is harmless: no lock holder can panic in the middle of an update.
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 
     /// Removes the expired connections and returns them, along with whether any connections remain.

@@ -2,7 +2,7 @@
 //! store or a template, and then inside the provider for a connection.
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::pause_cache::{PauseCache, PauseSnapshot};
@@ -12,6 +12,7 @@ use belfry_domain::delivery::DeferReason;
 use belfry_domain::quiet_hours::QuietHours;
 use belfry_domain::{Delivery, DeliveryEvent, UnixMs};
 use futures::future::join;
+use parking_lot::Mutex;
 
 use super::{Attempt, Prepared};
 use crate::batcher::Urgency;
@@ -52,7 +53,7 @@ impl LeaseGate for SendGate {
         // A newer pause list has not been checked against this delivery. The next claim checks it.
         let pauses_unchanged =
             self.pauses.snapshot().is_some_and(|current_pauses| Arc::ptr_eq(&current_pauses, &self.checked_pauses));
-        let is_admitted = self.clock.monotonic() < *self.admitted_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_admitted = self.clock.monotonic() < *self.admitted_until.lock();
         self.lease.allows_call() && is_admitted && now < self.expires_at && outside_quiet_hours && pauses_unchanged
     }
 }
@@ -115,7 +116,7 @@ impl Prepared<'_> {
         context: &CallContext,
         mut read_at: MonotonicTime,
     ) -> Infallible {
-        let admit_until = |time| *gate.admitted_until.lock().unwrap_or_else(PoisonError::into_inner) = time;
+        let admit_until = |time| *gate.admitted_until.lock() = time;
         loop {
             gate.clock.sleep_until(read_at + RECHECK_AFTER).await;
             if context.is_committed() {
@@ -218,7 +219,7 @@ mod tests {
         }
 
         async fn list_pauses(&self) -> Result<Vec<PauseRecord>, StoreError> {
-            Ok(self.0.lock().unwrap().clone())
+            Ok(self.0.lock().clone())
         }
 
         async fn remove_expired_pauses(&self, _now: UnixMs) -> Result<Vec<PauseRecord>, StoreError> {
@@ -279,7 +280,7 @@ mod tests {
         cache.refresh().now_or_never().unwrap().unwrap();
         assert!(gate.allows_call(), "reloading an unchanged list keeps the gate open");
         let pause = Pause { target: PauseTarget::All, tenant: None, since: UnixMs(1), until: None, forced: false };
-        store.0.lock().unwrap().push(PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None });
+        store.0.lock().push(PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None });
         assert!(gate.allows_call(), "the new pause has not been loaded yet");
         cache.refresh().now_or_never().unwrap().unwrap();
         assert!(!gate.allows_call());

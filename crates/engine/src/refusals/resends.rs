@@ -2,7 +2,7 @@
 //! [`belfry_domain::refusals::ResendGate`].
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::policy::{OUTBOX_PROVIDER, Route};
@@ -13,6 +13,7 @@ use belfry_domain::failover::FailoverCause;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::refusals::{LaterResend, ResendGate, recheck_delay};
 use belfry_domain::{DeliveryEvent, Outcome, ReasonCode, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{CallRefusals, CircuitKey};
 use crate::failover::Failover;
@@ -77,7 +78,7 @@ impl ResendGates {
     }
 
     fn lock(&self) -> MutexGuard<'_, Gates> {
-        self.gates.lock().unwrap_or_else(PoisonError::into_inner)
+        self.gates.lock()
     }
 
     /// Returns the gate for `key`. To make room for a new one, removes the customer's gate that was used least recently.

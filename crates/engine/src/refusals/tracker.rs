@@ -1,7 +1,7 @@
 //! This node's sender circuits and refusal streaks, by provider.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::observe::{ProviderEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::policy::sender_refusals::SenderRefusal;
@@ -11,6 +11,7 @@ use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::refusals::{RefusalStreak, SenderAdmission, SenderCircuit, StreakCall, StreakVerdict};
 use belfry_domain::{Reason, ReasonCode, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::resends::ResendGates;
 use super::unknowns::UnknownStreaks;
@@ -58,7 +59,7 @@ impl RefusalTracker {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, ProviderRefusals>> {
-        self.by_provider.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_provider.lock()
     }
 
     /// Whether anything is tracked for the provider. Usually false, which lets callers skip computing the call's
@@ -249,8 +250,8 @@ mod tests {
     impl TelemetrySink for OpenCircuitCounter {
         fn record(&self, event: &TelemetryEvent) {
             match event {
-                TelemetryEvent::CircuitOpened { .. } => *self.0.lock().unwrap() += 1,
-                TelemetryEvent::CircuitClosed { .. } => *self.0.lock().unwrap() -= 1,
+                TelemetryEvent::CircuitOpened { .. } => *self.0.lock() += 1,
+                TelemetryEvent::CircuitClosed { .. } => *self.0.lock() -= 1,
                 _ => {}
             }
         }
@@ -266,12 +267,12 @@ mod tests {
             let refusal = SenderRefusal { provider, sender, cause, at: UnixMs(0), high_priority_tenant: None };
             tracker.record_report(&refusal, Duration::from_secs(index));
         }
-        assert_eq!(*counter.0.lock().unwrap(), MAX_SENDERS);
+        assert_eq!(*counter.0.lock(), MAX_SENDERS);
         tracker.close_idle(Duration::from_secs(600 + 289), UnixMs(0));
-        assert_eq!(*counter.0.lock().unwrap(), 10);
+        assert_eq!(*counter.0.lock(), 10);
         tracker.close_all("mail");
-        assert_eq!(*counter.0.lock().unwrap(), 10);
+        assert_eq!(*counter.0.lock(), 10);
         tracker.close_all("texts");
-        assert_eq!((*counter.0.lock().unwrap(), tracker.has_refusals("texts")), (0, false));
+        assert_eq!((*counter.0.lock(), tracker.has_refusals("texts")), (0, false));
     }
 }

@@ -1,13 +1,14 @@
 //! This node's runs of unknown outcomes of at-most-once messages.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::ReasonCode;
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::refusals::UnknownStreak;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::CircuitKey;
 
@@ -25,7 +26,7 @@ impl UnknownStreaks {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<CircuitKey, UnknownStreak>> {
-        self.streaks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.streaks.lock()
     }
 
     pub fn is_empty(&self) -> bool {

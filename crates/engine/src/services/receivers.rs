@@ -3,13 +3,13 @@
 //! any one receiver.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::endpoint::EndpointRules;
 use belfry_domain::{DeliveryEvent, Lane};
+use parking_lot::Mutex;
 
 use super::{ServiceCall, ServiceSlotGuard, UNRESPONSIVE_TIMEOUT};
 use crate::calls::{CallSlot, SlotLimit};
@@ -45,12 +45,12 @@ struct ExpiringSet(Mutex<BTreeMap<String, MonotonicTime>>);
 
 impl ExpiringSet {
     fn contains(&self, key: &str, now: MonotonicTime) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key).is_some_and(|until| now < *until)
+        self.0.lock().get(key).is_some_and(|until| now < *until)
     }
 
     /// Inserts `key` with the expiry `until`, or removes it if `until` is `None`.
     fn set(&self, key: &str, until: Option<MonotonicTime>) {
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.lock();
         entries.remove(key);
         entries.extend(until.map(|until| (key.to_owned(), until)));
         if entries.len() > MAX_TRACKED_RECEIVERS {

@@ -1,6 +1,6 @@
 //! Applies the changes to consent and access that a restore or a failover has undone.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
@@ -13,6 +13,7 @@ use belfry_core::ports::recipients::{DeviceRef, RecipientStore};
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore};
 use belfry_core::worker::WorkerContext;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{CatchUpTarget, RETRY_DELAY};
 use crate::mirror::Mirror;
@@ -108,7 +109,7 @@ impl Replayer {
     }
 
     fn lock_unfinished(&self) -> MutexGuard<'_, Vec<CompletedErasure>> {
-        self.unfinished.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unfinished.lock()
     }
 
     /// Treats the erasures of a replayed loss as unfinished, because the node that replayed them may have stopped before

@@ -1,11 +1,10 @@
 //! Keeps the mirror's header current with one statement instead of a round, while the probe finds nothing to copy.
 
-use std::sync::{MutexGuard, PoisonError};
-
 use belfry_core::loss_gate::Sending;
 use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::worker::{Wake, WorkerContext};
+use parking_lot::MutexGuard;
 
 use super::Mirror;
 use super::sync::{COPY_INTERVAL, HEADER_INTERVAL};
@@ -19,7 +18,7 @@ pub(super) struct IdleState {
 
 impl Mirror {
     fn lock_idle_state(&self) -> MutexGuard<'_, Option<IdleState>> {
-        self.idle_state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle_state.lock()
     }
 
     /// Records what a probe has found for these versions. `complete_until` is empty if there is something to copy.

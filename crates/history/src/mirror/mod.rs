@@ -9,7 +9,7 @@ mod restore;
 mod rows;
 mod sync;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::loss_gate::LossGate;
@@ -25,6 +25,7 @@ use futures::future::try_join_all;
 use idle::IdleState;
 pub use loss::LossReport;
 pub(crate) use loss::{Comparison, REPLAY_LEASE};
+use parking_lot::{Mutex, MutexGuard};
 pub use restore::{WAS_EMPTY, ensure_unused};
 pub use rows::open_secret;
 use rows::{RowCodec, SealedSecret};
@@ -134,7 +135,7 @@ impl Mirror {
     }
 
     pub fn confirmed_versions(&self) -> MutexGuard<'_, Vec<i64>> {
-        self.confirmed_versions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.confirmed_versions.lock()
     }
 
     /// Whether this Redis could read the mirror's rows and has their partitions.

@@ -1,6 +1,6 @@
 //! Copies pending entries, and repairs whichever store has gone back. Any number of nodes may do so at once.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::loss_gate::Sending;
@@ -83,7 +83,7 @@ impl Mirror {
     /// Makes sure that Postgres has versions from after the last change of records that have been unchanged for
     /// `move_after`. Once they have moved, a Redis that lacks their outcomes is then always found to be behind.
     pub(crate) async fn confirm_progress(&self, move_after: Duration) -> Result<()> {
-        let renewed_at = *self.renewed_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let renewed_at = *self.renewed_at.lock();
         let max_age = move_after.min(MAX_VERSION_AGE_FOR_MOVES);
         if renewed_at.is_some_and(|at| self.clock.monotonic() < at + max_age) || !self.has_format().await? {
             return Ok(());
@@ -133,7 +133,7 @@ impl Mirror {
         let round = self.sync_batches(header, numbers.into_iter().zip(batches).collect()).await?;
         let is_confirmed = round.is_confirmed && limit > 0;
         if is_confirmed && failure.is_none() && max_version_age.is_zero() {
-            *self.renewed_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(started_at);
+            *self.renewed_at.lock() = Some(started_at);
         }
         Ok(Round { is_confirmed, failure, ..round })
     }

@@ -1,7 +1,7 @@
 //! Guards every call to the history store: it must be the right database, and it must be responding.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use belfry_core::history_status::{HistoryFault, HistoryStatus};
@@ -91,7 +91,7 @@ impl CombinedStore {
     }
 
     fn write_fault(&self) -> Option<Unavailability> {
-        self.write_fault.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.write_fault.lock().clone()
     }
 
     async fn probe_writes(&self) {
@@ -99,7 +99,7 @@ impl CombinedStore {
             Err(StoreError::Unavailable(reason)) => Some(reason),
             _ => None,
         };
-        *self.write_fault.lock().unwrap_or_else(PoisonError::into_inner) = fault;
+        *self.write_fault.lock() = fault;
     }
 
     /// Prepares the history store, then detects the start and the end of each outage. Never returns.

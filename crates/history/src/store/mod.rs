@@ -9,7 +9,7 @@ mod traits;
 mod writes;
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use belfry_core::facts::FactLog;
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
@@ -22,6 +22,7 @@ use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::support::SupportStore;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{NotificationId, UnixMs};
+use parking_lot::Mutex;
 
 pub(crate) use self::reads::is_overdue;
 use crate::breaker::Breaker;

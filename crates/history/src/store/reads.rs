@@ -2,7 +2,6 @@
 //! have.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::PoisonError;
 
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, QueueDepths};
 use belfry_core::ports::history::{HistoryEntry, HistoryRow, LiveState, revision_of};
@@ -136,7 +135,7 @@ impl CombinedStore {
     pub(super) async fn add_moved_counts(&self, depths: &mut QueueDepths) {
         let fresh_counts =
             self.call_history(CallKind::Optional, self.history.attention_counts(self.expiry_cutoff())).await;
-        let mut counts = self.last_counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.last_counts.lock();
         *counts = fresh_counts.unwrap_or(*counts);
         depths.unknown_count += counts.unknown_count;
         depths.parked_count += counts.parked_count;

@@ -1,8 +1,8 @@
 //! A single HTTP connection: opening it, driving it in its own task, checking its liveness and closing it.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use h2::client::SendRequest;
 use h2::{Ping, PingPong};
 use http_body_util::Full;
 use hyper_util::rt::TokioIo;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
@@ -191,7 +192,7 @@ impl HttpsConnection {
     }
 
     fn lock_last_used_at(&self) -> MutexGuard<'_, Instant> {
-        self.last_used_at.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last_used_at.lock()
     }
 
     /// Whether the connection has been idle too long to be reused.
@@ -233,9 +234,7 @@ impl HttpsConnection {
                 }
                 is_alive
             }
-            RequestSender::Http1 { sender } => {
-                sender.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(|sender| !sender.is_closed())
-            }
+            RequestSender::Http1 { sender } => sender.lock().as_ref().is_some_and(|sender| !sender.is_closed()),
         }
     }
 

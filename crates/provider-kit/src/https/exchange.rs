@@ -1,7 +1,5 @@
 //! Sends one request on one connection and, if there is no response, determines whether it may have been accepted.
 
-use std::sync::PoisonError;
-
 use belfry_domain::ReasonCode;
 use bytes::{Bytes, BytesMut};
 use h2::client::SendRequest;
@@ -39,7 +37,7 @@ pub(super) async fn exchange(
             exchange_http2(connection, sender.clone(), request, (deadline, settings)).await
         }
         RequestSender::Http1 { sender } => {
-            let taken_sender = sender.lock().unwrap_or_else(PoisonError::into_inner).take();
+            let taken_sender = sender.lock().take();
             let mut taken_sender = taken_sender.ok_or(ExchangeError::NeverWritten)?;
             let response = exchange_http1(connection, &mut taken_sender, request, (deadline, settings)).await;
             // Unlike HTTP/2, HTTP/1.1 has no greeting to wait for, so the request may leave before the rejection arrives.
@@ -47,7 +45,7 @@ pub(super) async fn exchange(
                 .map_err(|error| connection.traffic.client_rejection().map_or(error, ExchangeError::ClientRejected))?;
             // An incomplete body leaves the connection in the middle of a response, so it cannot be reused.
             if response.body.is_some() {
-                *sender.lock().unwrap_or_else(PoisonError::into_inner) = Some(taken_sender);
+                *sender.lock() = Some(taken_sender);
             }
             Ok(response)
         }

@@ -20,7 +20,7 @@ mod tls;
 mod traffic;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::opaque::Opaque;
 use belfry_core::ports::provider::LeaseLostError;
@@ -28,6 +28,7 @@ use belfry_domain::{Outcome, Reason, ReasonCode};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{HeaderMap, Request, StatusCode};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -143,7 +144,7 @@ struct ClientShared {
 
 impl ClientShared {
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tasks = self.tasks.lock();
         // Reap finished tasks whenever a new one starts, so that the set only holds running tasks.
         while tasks.try_join_next().is_some() {}
         tasks.spawn(task);
@@ -237,8 +238,7 @@ impl HttpsClient {
     }
 
     fn lock_origins(&self) -> MutexGuard<'_, HashMap<OriginKey, CachedOrigin>> {
-        // Poisoning is harmless: no lock holder can panic in the middle of an update.
-        self.0.origins.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.origins.lock()
     }
 }
 

@@ -1,11 +1,12 @@
 //! The connection pool of one origin, which assigns streams to requests.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_domain::ReasonCode;
 use bytes::Bytes;
 use http::Request;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
@@ -77,8 +78,7 @@ impl OriginPool {
     }
 
     fn lock(&self) -> MutexGuard<'_, OriginPoolState> {
-        // Poisoning is harmless: no lock holder can panic in the middle of an update.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Acquires a stream on a live connection, preferably not on `avoided_connection`, waiting until `deadline`.

@@ -92,7 +92,7 @@ impl ScriptedServer {
     }
 
     fn requests(&self) -> Vec<String> {
-        self.requests.lock().unwrap().clone()
+        self.requests.lock().clone()
     }
 
     fn url(&self) -> String {
@@ -103,7 +103,7 @@ impl ScriptedServer {
 async fn serve(mut stream: TcpStream, script: &[ServerAction], request_log: &Mutex<Vec<String>>) {
     while let Some(request) = read_request(&mut stream).await {
         let index = {
-            let mut request_log = request_log.lock().unwrap();
+            let mut request_log = request_log.lock();
             request_log.push(request);
             request_log.len() - 1
         };

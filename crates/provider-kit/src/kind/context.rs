@@ -1,13 +1,14 @@
 //! The input and output of building a provider.
 
 use std::any::Any;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::provider::Provider;
 use belfry_inbox::Inboxes;
+use parking_lot::Mutex;
 use secrecy::SecretString;
 
 /// The dependencies available to a provider when it is built, besides its own settings.
@@ -86,7 +87,7 @@ pub struct RetainedState {
 impl RetainedState {
     /// Returns the value of type `T`, creating it on first use.
     pub fn get_or_default<T: Any + Default + Send + Sync>(&self) -> Arc<T> {
-        let mut values = self.values.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut values = self.values.lock();
         if let Some(value) = values.iter().find_map(|value| Arc::clone(value).downcast::<T>().ok()) {
             return value;
         }

@@ -7,8 +7,9 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::{Mutex, MutexGuard};
 use secrecy::{ExposeSecret as _, SecretString};
 
 use super::OAuth2Config;
@@ -27,7 +28,7 @@ impl RefreshTokens {
             token.file == config.refresh_token_file
                 && (token.file.is_some() || token.lock().stored.expose_secret() == configured_token.expose_secret())
         };
-        let mut tokens = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tokens = self.0.lock();
         tokens.retain(|token| token.strong_count() > 0);
         if let Some(token) = tokens.iter().filter_map(Weak::upgrade).find(matches_config) {
             return token;
@@ -85,8 +86,7 @@ impl RefreshToken {
     }
 
     fn lock(&self) -> MutexGuard<'_, TokenState> {
-        // Poisoning is harmless: no lock holder can panic in the middle of an update.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -6,7 +6,7 @@
 //! rejects is also renewed if the wall clock has jumped since it was issued.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::clock::{Clock, MonotonicTime};
@@ -14,6 +14,7 @@ use belfry_domain::{UnixMs, sha256};
 use belfry_provider_kit::jwt::{self, JwtSigningError, SigningKey};
 use belfry_provider_kit::pem::parse_p256_key;
 use http::HeaderValue;
+use parking_lot::{Mutex, MutexGuard};
 use ring::signature::EcdsaKeyPair;
 
 /// Age at which a token is renewed. Apple requires renewal after 20 to 60 minutes.
@@ -87,8 +88,7 @@ impl JwtIssuer {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Arc<ApnsJwt>>> {
-        // Poisoning is harmless: no lock holder can panic in the middle of an update.
-        self.current_token.lock().unwrap_or_else(PoisonError::into_inner)
+        self.current_token.lock()
     }
 
     /// Returns the shared current token, renewing it if due.
@@ -167,7 +167,7 @@ impl JwtCache {
     /// Returns the issuer for a key. Before inserting a new one, evicts the unused issuers whose token has expired,
     /// then all but the newest [`MAX_UNUSED_ISSUERS`] unused ones.
     pub(super) fn get_or_insert(&self, id: SignerId, signer: JwtSigner, clock: &dyn Clock) -> Arc<JwtIssuer> {
-        let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut issuers = self.issuers.lock();
         if let Some(issuer) = issuers.get(&id) {
             return issuer.clone();
         }
@@ -206,7 +206,7 @@ mod tests {
 
     impl ManualClock {
         fn set(&self, seconds: u64) {
-            *self.0.lock().unwrap() = seconds;
+            *self.0.lock() = seconds;
         }
     }
 
@@ -217,7 +217,7 @@ mod tests {
         }
 
         fn monotonic(&self) -> MonotonicTime {
-            Duration::from_secs(*self.0.lock().unwrap())
+            Duration::from_secs(*self.0.lock())
         }
 
         async fn sleep_until(&self, _until: MonotonicTime) {}
@@ -292,7 +292,7 @@ mod tests {
         clock.set(3600);
         let (third_id, third_pem) = generate_key();
         drop(cache.get_or_insert(third_id, parse_signer(&third_pem), &clock));
-        let issuers = cache.issuers.lock().unwrap();
+        let issuers = cache.issuers.lock();
         assert!(
             !issuers.contains_key(&id) && issuers.contains_key(&other_id) && issuers.len() == 2,
             "expired, unused issuers must be evicted"
@@ -310,7 +310,7 @@ mod tests {
             cache.get_or_insert(id.clone(), parse_signer(&pem), &clock).current(&clock).unwrap();
             newest_id = Some(id);
         }
-        let issuers = cache.issuers.lock().unwrap();
+        let issuers = cache.issuers.lock();
         assert_eq!(issuers.len(), MAX_UNUSED_ISSUERS + 1);
         assert!(issuers.contains_key(&newest_id.unwrap()));
     }

@@ -9,7 +9,7 @@ mod send_counter;
 mod simulated_outcome;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -25,6 +25,7 @@ use belfry_domain::lane::OUTBOX_REF_PREFIX;
 use belfry_domain::outcome::{DuplicateProtection, OutcomeKind};
 use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{ChannelKind, Outcome, Reason, ReasonCode};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use send_counter::SendCounter;
@@ -89,7 +90,7 @@ impl OutboxProvider {
     /// Returns each environment and channel for which a message was stored since the last call, so that the node can
     /// warn about those that were not meant for the outbox.
     pub fn take_uses(&self) -> BTreeSet<(String, ChannelKind)> {
-        std::mem::take(&mut self.uses.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.uses.lock())
     }
 
     /// Returns the failure-injection switches, to be shared with the code that sets them.
@@ -112,7 +113,7 @@ impl OutboxProvider {
     async fn store_message(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Result<u64, Outcome> {
         call.commit().map_err(|_| not_accepted_outcome(ReasonCode::LeaseLost, "the lease expired before the call"))?;
         let environment = environment_name(&outgoing.environment).to_owned();
-        self.uses.lock().unwrap_or_else(PoisonError::into_inner).insert((environment, outgoing.channel));
+        self.uses.lock().insert((environment, outgoing.channel));
         let message = OutboxMessage {
             seq: 0,
             at: self.clock.now(),
@@ -151,11 +152,7 @@ impl OutboxProvider {
                 Outcome::Refused { reason: Reason::with_detail(ReasonCode::NotSupported, unknown_simulation_message()) }
             }
             SimulatedOutcome::Temporary => {
-                let failure_count = self
-                    .temporary_failure_counts
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .increment(outgoing.send_key);
+                let failure_count = self.temporary_failure_counts.lock().increment(outgoing.send_key);
                 if failure_count <= TEMPORARY_FAILURE_COUNT {
                     return not_accepted_outcome(ReasonCode::TryLater, "simulated temporary failure (sim-temporary)");
                 }

@@ -2,10 +2,11 @@
 //! a node's searches of one conversation share a [`Scan`].
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_domain::{Key, UnixMs};
+use parking_lot::Mutex;
 
 use super::classify::Failure;
 use super::scan::{IDLE_TIMEOUT, Query, Scan, Search};
@@ -29,7 +30,7 @@ pub(super) struct Conversations(Mutex<HashMap<Key, (SharedConversation, UnixMs)>
 
 impl Conversations {
     fn get(&self, key: Key, now: UnixMs) -> SharedConversation {
-        let mut conversations = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut conversations = self.0.lock();
         conversations.retain(|_, (_, used_at)| now.since(*used_at) < IDLE_TIMEOUT);
         let conversation = conversations.remove(&key).map(|(conversation, _)| conversation).unwrap_or_default();
         conversations.insert(key, (conversation.clone(), now));

@@ -1,11 +1,11 @@
 //! One node's rate limits for workspaces, their channels and their methods.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::Key;
+use parking_lot::{Mutex, MutexGuard};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// An idle limit allows this much of its rate at once.
@@ -44,7 +44,7 @@ impl State {
 
 impl Limits {
     fn lock(&self, now: MonotonicTime) -> MutexGuard<'_, State> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         if now >= state.pruned_at + MINUTE {
             state.by_key.retain(|_, limit| limit.busy_until > now);
             state.pruned_at = now;

@@ -13,7 +13,7 @@ mod users;
 mod web_api;
 mod workspace;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
@@ -25,6 +25,7 @@ use belfry_core::slack::SlackApp;
 use belfry_core::slack::connections::Connections;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Outcome, Reason, ReasonCode};
+use parking_lot::Mutex;
 
 use self::classify::Failure;
 use self::config::SlackConfig;

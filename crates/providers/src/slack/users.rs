@@ -1,13 +1,13 @@
 //! Resolves an address to the id that Slack posts to.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::message::Address;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::slack::SlackAddress;
 use belfry_domain::Key;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::classify::Failure;
 use super::workspace::Workspace;
@@ -23,7 +23,7 @@ pub(super) struct UserCache {
 }
 
 fn lock(cache: &Mutex<UserCache>, now: MonotonicTime) -> MutexGuard<'_, UserCache> {
-    let mut cache = cache.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut cache = cache.lock();
     if now >= cache.cleared_at + CACHE_LIFETIME || cache.ids.len() > MAX_CACHED_USERS {
         *cache = UserCache { ids: HashMap::new(), cleared_at: now };
     }

@@ -4,7 +4,7 @@
 //! changed. Tokens are short-lived, one per push service.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -14,6 +14,7 @@ use belfry_domain::UnixMs;
 use belfry_provider_kit::jwt::{self, SigningKey};
 use belfry_provider_kit::pem::parse_p256_key;
 use http::HeaderValue;
+use parking_lot::Mutex;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
 use secrecy::SecretString;
@@ -166,7 +167,7 @@ impl VapidTokenCache {
     /// default).
     pub fn authorization(&self, origin: &str) -> HeaderValue {
         let (monotonic_now, now) = (self.clock.monotonic(), self.clock.now());
-        let mut cache = self.tokens_by_origin.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.tokens_by_origin.lock();
         if let Some(token) = cache.get_mut(origin).filter(|token| token.is_usable(monotonic_now, now)) {
             token.last_used_at = monotonic_now;
             return token.header.clone();

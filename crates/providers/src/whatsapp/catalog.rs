@@ -2,7 +2,7 @@
 //! template that is not cached is not checked.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::message::whatsapp::ApprovedTemplate;
@@ -13,6 +13,7 @@ use belfry_provider_kit::setting::{ConfigError, SettingValue};
 use bytes::Bytes;
 use http::header::AUTHORIZATION;
 use http::{HeaderValue, Request, Uri};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 
 use super::requirements::Requirements;
@@ -97,7 +98,7 @@ impl Catalog {
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.lock()
     }
 
     /// Returns why the values do not fit the template `name`.

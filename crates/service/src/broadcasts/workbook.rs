@@ -2,11 +2,12 @@
 //!
 //! The workbook gets a child process of its own, because its rows are read only as fast as they are stored.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use belfry_sandbox::{Job, JobError, JobIo, JobStream, Sandbox};
 use belfry_tables::{Item, Options, SerializedItem, TableError, Workbook};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::file::{SCHEMA, to_field_problems};
@@ -25,7 +26,7 @@ pub(crate) struct WorkbookSlots(Mutex<Vec<Weak<str>>>);
 
 impl WorkbookSlots {
     pub fn try_acquire(&self, tenant: &str) -> Option<WorkbookPermit> {
-        let mut permits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut permits = self.0.lock();
         permits.retain(|permit| permit.strong_count() > 0);
         let held_by_tenant = permits.iter().filter_map(Weak::upgrade).filter(|holder| &**holder == tenant).count();
         (permits.len() < MAX_WORKBOOKS && held_by_tenant < MAX_WORKBOOKS_PER_TENANT).then(|| {

@@ -2,7 +2,7 @@
 //! for an unavailable store, so this node retries for it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
@@ -11,6 +11,7 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::DeliveryId;
 use belfry_domain::engagement::Engagement;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 
 use super::DeliveryService;
@@ -110,6 +111,6 @@ impl EngagementQueue {
     }
 
     fn lock(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pending.lock()
     }
 }

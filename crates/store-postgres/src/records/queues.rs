@@ -8,11 +8,11 @@
 //! dead entries at their heads.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::records::{Due, DueRecords, StoredRecord, TakeDueRequest, WorkQueue};
 use belfry_domain::UnixMs;
+use parking_lot::{Mutex, MutexGuard};
 use tokio_postgres::types::Type;
 
 use super::{Database, decode_key};
@@ -36,7 +36,7 @@ pub(super) struct ScanStarts(Mutex<BTreeMap<WorkQueue, ScanStart>>);
 
 impl ScanStarts {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<WorkQueue, ScanStart>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Makes the next poll find these queue entries.

@@ -4,9 +4,10 @@
 //! The marker write makes the wait cover whatever the scripts read. Newer servers only wait for the connection's own
 //! last write, and a script that detected a duplicate wrote nothing.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use redis::{Cmd, Value};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -105,7 +106,7 @@ impl DurableBatcher {
     fn spawn_dispatcher(&self, method: DurabilityMethod) -> mpsc::Sender<DurableRequest> {
         let (queue, requests) = mpsc::channel(QUEUE_CAPACITY);
         let dispatcher = BatchDispatcher { server: self.server.clone(), connections: self.connections.clone(), method };
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(dispatcher.run(requests));
+        self.tasks.lock().spawn(dispatcher.run(requests));
         queue
     }
 

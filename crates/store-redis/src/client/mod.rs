@@ -2,13 +2,14 @@
 //! durability before returning. Handles scripts, keys and replies without interpreting them.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::opaque::Opaque;
 use belfry_core::ports::StoreError;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use redis::Value;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -440,7 +441,7 @@ impl RedisClient {
     /// missed. Must be called within a Tokio runtime.
     pub fn subscribe_wakes(&self, on_wake: Arc<dyn Fn(Wake) + Send + Sync>) {
         self.ensure_topology_watch();
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tasks = self.tasks.lock();
         tasks.join_set.spawn(wakes::listen(self.servers.clone(), on_wake));
     }
 
@@ -449,7 +450,7 @@ impl RedisClient {
         if matches!(self.servers.settings.target.topology, Topology::Single(_)) {
             return;
         }
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tasks = self.tasks.lock();
         if !tasks.is_watching_topology {
             tasks.is_watching_topology = true;
             tasks.join_set.spawn(self.servers.clone().watch());

@@ -1,10 +1,11 @@
 //! One Redis server, with one connection for calls that wait for durability and one for all others. Each is reopened
 //! after it closes or times out.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use redis::{Cmd, Value};
 use tokio::time::{Instant, timeout_at};
 
@@ -87,12 +88,12 @@ impl LazyConnection {
             return Ok(open_connection);
         }
         let open_connection = server.connect(deadline.min(Instant::now() + CONNECT_TIMEOUT)).await?;
-        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Some(open_connection.clone());
+        *self.current.lock() = Some(open_connection.clone());
         Ok(open_connection)
     }
 
     fn current_if_open(&self) -> Option<OpenConnection> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         if current.as_ref().is_some_and(|current| current.connection.is_closed()) {
             *current = None;
         }
@@ -101,7 +102,7 @@ impl LazyConnection {
 
     /// Stops using `connection`. Other calls waiting on it fail as disconnected.
     pub fn discard(&self, connection: &Arc<Connection>) {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         if current.as_ref().is_some_and(|current| Arc::ptr_eq(&current.connection, connection)) {
             *current = None;
         }
@@ -109,7 +110,7 @@ impl LazyConnection {
 
     /// Stops using the current connection, whichever it is.
     pub fn discard_current(&self) {
-        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.current.lock() = None;
     }
 
     /// Sends the commands in one write. A connection that gives no reply is discarded, so that a frozen server does not
@@ -179,14 +180,13 @@ impl ServerContext {
     /// Detects a restart from the server's id. A restarted server may have lost data and since been written to by
     /// others, so a call based on the old state is rejected once.
     async fn detect_restart(&self, connection: &Connection, deadline: Instant) -> Result<(), RedisErrorKind> {
-        let known_id = self.server_id.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let known_id = self.server_id.lock().clone();
         let id = self.identify(connection, &known_id, deadline).await?;
         if id == known_id {
             return Ok(());
         }
         let is_marker = identity::is_marker(&id);
-        let previous_id =
-            std::mem::replace(&mut *self.server_id.lock().unwrap_or_else(PoisonError::into_inner), id.clone());
+        let previous_id = std::mem::replace(&mut *self.server_id.lock(), id.clone());
         // Connections that are opened together each load their own marker, which does not mean a restart.
         if previous_id.is_empty() || previous_id == id || (is_marker && known_id.is_empty()) {
             return Ok(());
@@ -344,7 +344,7 @@ impl RedisNode {
     /// so restarts the interval.
     fn start_config_check_if_due(&self) -> bool {
         let now = Instant::now();
-        let mut checked_at = self.config_checked_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut checked_at = self.config_checked_at.lock();
         let is_due =
             checked_at.is_none_or(|last_check| now.saturating_duration_since(last_check) >= CONFIG_RECHECK_INTERVAL);
         if is_due {

@@ -1,8 +1,8 @@
 //! What this node knows about one primary's replicas.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use redis::Value;
 use tokio::time::Instant;
 
@@ -26,7 +26,7 @@ struct State {
 
 impl ReplicaStatus {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub fn record_wait(&self, started_at: Instant, has_succeeded: bool) {

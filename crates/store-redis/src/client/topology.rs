@@ -1,10 +1,11 @@
 //! Discovers which server serves which keys, and keeps that up to date.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use belfry_core::observe::log_throttle::LogThrottle;
+use parking_lot::RwLock;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -98,7 +99,7 @@ impl ServerMap {
             topology: self.settings.target.topology.clone(),
             prefix: self.settings.prefix.clone(),
             generation: self.generation.clone(),
-            server_id: std::sync::Mutex::default(),
+            server_id: parking_lot::Mutex::default(),
             uses_marker: false.into(),
             replicas: ReplicaStatus::default(),
         }))
@@ -106,11 +107,11 @@ impl ServerMap {
 
     #[must_use]
     pub fn snapshot(&self) -> Primaries {
-        self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.current.read().clone()
     }
 
     pub fn set_primaries(&self, primaries: Primaries) {
-        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.write();
         let is_known = |address: &Address| current.nodes.iter().any(|node| node.server.address == *address);
         if !current.nodes.is_empty() && !primaries.nodes.iter().all(|node| is_known(&node.server.address)) {
             // Increment before any call can reach the new server, whose data may be older.
@@ -144,7 +145,7 @@ impl ServerMap {
     }
 
     fn cached_node_for_key(&self, key: &[u8]) -> Option<Arc<RedisNode>> {
-        self.current.read().unwrap_or_else(PoisonError::into_inner).node_for_key(key)
+        self.current.read().node_for_key(key)
     }
 
     /// Returns all primaries, refreshing the topology if none is known.

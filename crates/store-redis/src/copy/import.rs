@@ -1,7 +1,6 @@
 //! Writes batches of items.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -59,7 +58,7 @@ impl Import for RedisCopy {
     }
 
     fn needs_content(&self, notification: NotificationId, attachment: AttachmentId) -> bool {
-        let mut sent = self.sent_contents.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sent = self.sent_contents.lock();
         if sent.len() == MAX_REMEMBERED_CONTENTS {
             sent.clear();
         }

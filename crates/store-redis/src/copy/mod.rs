@@ -11,11 +11,12 @@ mod mirror;
 mod notifications;
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::deliveries::Owner;
 pub use lock::{CopyLock, LockAttempt};
+use parking_lot::Mutex;
 
 use crate::keys::hash_owner;
 use crate::store::RedisStore;

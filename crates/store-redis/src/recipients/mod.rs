@@ -7,7 +7,6 @@ mod script_calls;
 mod token_holders;
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 
 use async_trait::async_trait;
 use belfry_core::policy::Route;
@@ -162,7 +161,7 @@ impl RecipientStore for RedisStore {
         // byte, so this suffix does not change where the next page starts. Cursors from before 0.3 lack it.
         let [high, low] = self.key_names.shard_count().to_be_bytes();
         let suffix = [0, high, low];
-        let is_copy = self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&Marker::Copied);
+        let is_copy = self.known_markers.lock().contains_key(&Marker::Copied);
         let is_valid = |(_, member): &(u16, Vec<u8>)| {
             member.get(NAME_DIGEST_LEN..).is_some_and(|name| name.ends_with(&suffix) || !is_copy && !name.contains(&0))
         };

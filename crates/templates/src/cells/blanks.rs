@@ -1,7 +1,7 @@
 //! Blank cells: those that are empty or hold a placeholder such as `NULL`. They count as absent for `default` and
 //! `is defined`. One that is printed without a fallback leaves a gap in the message, which a preview can find.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use minijinja::value::{Rest, Value};
 use minijinja::{Environment, Error, State, filters};
@@ -39,7 +39,7 @@ impl BoundCells {
 
     /// Sets the blank cell from which the current expression computes text, and returns the previous one.
     pub(super) fn replace_pending_gap(&self, cell: Option<Arc<Cell>>) -> Option<Arc<Cell>> {
-        std::mem::replace(&mut self.pending_gap.lock().unwrap_or_else(PoisonError::into_inner), cell)
+        std::mem::replace(&mut self.pending_gap.lock(), cell)
     }
 }
 

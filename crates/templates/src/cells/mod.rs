@@ -12,11 +12,12 @@ mod lists;
 pub(crate) mod operators;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::text::column_name;
 use minijinja::value::{Object, Value};
 use minijinja::{Environment, Error, ErrorKind, State};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::RenderRules;
@@ -202,7 +203,7 @@ impl BoundCells {
     fn record_failure(&self, cell: Option<&Cell>, reason: &'static str) -> Error {
         let message = cell.map_or_else(|| reason.to_owned(), |cell| format!("the column `{}` {reason}", cell.column));
         let failure = CellFailure { message, pointer: cell.map(Cell::pointer) };
-        *self.latest_failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(failure);
+        *self.latest_failure.lock() = Some(failure);
         ErrorKind::InvalidOperation.into()
     }
 }
@@ -260,7 +261,7 @@ impl CellContext {
 
     /// Restates a render error in terms of the column and of the template as it was written.
     pub fn explain_error(&self, mut error: RenderError) -> RenderError {
-        let failure = self.cells.latest_failure.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let failure = self.cells.latest_failure.lock().take();
         error.missing_variable =
             error.missing_variable.filter(|_| failure.is_none()).map(|name| rewrite::remove_conversions(&name).into());
         match failure {

@@ -1,9 +1,10 @@
 //! Caches of template versions, in the server and in each sandbox process, bounded by their estimated memory.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use belfry_sandbox::Sandbox;
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::{Result, lock, sandboxed};

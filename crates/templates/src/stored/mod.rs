@@ -13,7 +13,7 @@ pub(crate) mod sandboxed;
 mod warnings;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
@@ -24,6 +24,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_domain::Key;
 use belfry_sandbox::Sandbox;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, watch};
 
 use crate::files::TemplateFiles;
@@ -194,5 +195,5 @@ fn version_key(owner: &Owner, entry: &VersionEntry) -> Key {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }

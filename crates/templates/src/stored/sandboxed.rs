@@ -2,7 +2,7 @@
 //! and never compiles it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use belfry_core::message::RenderedContent;
@@ -10,6 +10,7 @@ use belfry_core::ports::StoreError;
 use belfry_domain::ChannelKind;
 use belfry_sandbox::{Attachment, Job, JobError, JobIo, Purpose, Requester, Sandbox};
 use minijinja::Environment;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::compiled_cache::{LruCache, estimated_bytes};

@@ -14,7 +14,7 @@ mod parse;
 mod references;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::document_cache::{DocumentCache, MAX_STALENESS};
@@ -23,6 +23,7 @@ use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::workflow::{Definition, Workflow};
 use belfry_domain::{ChannelKind, Class, Key, UnixMs};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 pub use categories::{category_classes, resolve_categories};
@@ -324,5 +325,5 @@ fn channels_by_category(workflows: &[CurrentWorkflow]) -> ChannelsByCategory {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }

@@ -5,7 +5,7 @@ mod pauses;
 mod request;
 pub mod slots;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::PolicySource;
@@ -20,6 +20,7 @@ use belfry_domain::workflow::{FetchCall, FetchError, FetchFailure, FetchStep, Ru
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, RwLock};
 
 use self::slots::{Slot, Slots, Target};
@@ -118,7 +119,7 @@ impl Fetches {
                         idempotency_key,
                         slot,
                     };
-                    self.attempts.queue.lock().unwrap_or_else(PoisonError::into_inner).push(attempt);
+                    self.attempts.queue.lock().push(attempt);
                     self.attempts.queued.notify_one();
                 }
                 (CommitResult::Conflict, _) => self.run_records.record_late_sends(run).await?,
@@ -130,7 +131,7 @@ impl Fetches {
 
     /// Returns the queued attempts, for the caller to drive.
     pub(crate) fn take_fetches(&self) -> Vec<BoxFuture<'_, ()>> {
-        let attempts = std::mem::take(&mut *self.attempts.queue.lock().unwrap_or_else(PoisonError::into_inner));
+        let attempts = std::mem::take(&mut *self.attempts.queue.lock());
         attempts.into_iter().map(|attempt| self.make_attempt(attempt).boxed()).collect()
     }
 

@@ -2,10 +2,11 @@
 //! answers, so that a large audience does not poll for one.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_domain::UnixMs;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::runs::record::ActiveRun;
 
@@ -82,7 +83,7 @@ impl Slots {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Target, Load>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

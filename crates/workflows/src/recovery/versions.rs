@@ -2,12 +2,13 @@
 //! live store lost the version.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
 use belfry_domain::Key;
 use belfry_domain::workflow::Workflow;
+use parking_lot::Mutex;
 
 use crate::definitions::{Definitions, MAX_CACHED, StoredVersion, compile, version_key};
 
@@ -28,7 +29,7 @@ impl VersionCopies {
         if !self.has_separate_store {
             return Ok(());
         }
-        let lock_copied = || self.copied.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock_copied = || self.copied.lock();
         let key = version_key(owner, &workflow.name, workflow.version);
         if lock_copied().contains(&key) {
             return Ok(());

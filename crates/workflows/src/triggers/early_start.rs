@@ -5,7 +5,6 @@
 //! commit is lost, any worker takes the run when the lease expires.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::observe::WorkflowEvent;
@@ -13,6 +12,7 @@ use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_core::work_queue::Tier;
 use belfry_domain::workflow::TriggerId;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::fan_out::FanOuts;
@@ -46,7 +46,7 @@ struct Handover {
 
 impl Handover {
     fn runs(&self) -> MutexGuard<'_, Vec<NewRun>> {
-        self.runs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.runs.lock()
     }
 }
 

@@ -1,10 +1,10 @@
 //! Notices when this node's workers resume after they were stopped or could not reach the store. Callers may have been
 //! unable to send events in that time, so the waits that fell due in it give them time to retry.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_domain::UnixMs;
+use parking_lot::{Mutex, MutexGuard};
 
 /// A longer time without a successful poll counts as downtime. The probe's answers count as polls.
 const MAX_POLL_GAP: Duration = Duration::from_secs(30);
@@ -40,6 +40,6 @@ impl Downtime {
     }
 
     fn polls(&self) -> MutexGuard<'_, Polls> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

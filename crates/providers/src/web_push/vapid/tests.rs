@@ -13,11 +13,11 @@ struct ManualClock(Mutex<(UnixMs, MonotonicTime)>);
 #[async_trait::async_trait]
 impl Clock for ManualClock {
     fn now(&self) -> UnixMs {
-        self.0.lock().unwrap().0
+        self.0.lock().0
     }
 
     fn monotonic(&self) -> MonotonicTime {
-        self.0.lock().unwrap().1
+        self.0.lock().1
     }
 
     async fn sleep_until(&self, _until: MonotonicTime) {}
@@ -25,12 +25,12 @@ impl Clock for ManualClock {
 
 impl ManualClock {
     fn advance(&self, duration: Duration) {
-        let mut times = self.0.lock().unwrap();
+        let mut times = self.0.lock();
         *times = (times.0.plus(duration), times.1 + duration);
     }
 
     fn set_wall_time(&self, now: UnixMs) {
-        self.0.lock().unwrap().0 = now;
+        self.0.lock().0 = now;
     }
 }
 
@@ -136,7 +136,7 @@ fn a_full_cache_evicts_the_least_recently_used_origin() {
     assert_eq!(cache.authorization(&origin(0)), initial_headers[0]);
     clock.advance(Duration::from_millis(1));
     cache.authorization(&origin(MAX_ORIGINS));
-    assert_eq!(cache.tokens_by_origin.lock().unwrap().len(), MAX_ORIGINS);
+    assert_eq!(cache.tokens_by_origin.lock().len(), MAX_ORIGINS);
     assert_eq!(cache.authorization(&origin(0)), initial_headers[0]);
     assert_ne!(cache.authorization(&origin(1)), initial_headers[1]);
 }

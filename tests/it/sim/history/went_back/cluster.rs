@@ -206,7 +206,7 @@ impl Cluster {
             topics: inner.clone(),
             recipients: inner.clone(),
             api_keys: inner.clone(),
-            unfinished: Mutex::default(),
+            unfinished: Default::default(),
         };
         let catch_up = CatchUp {
             node_name: node_name.into(),
