@@ -50,11 +50,8 @@ pub(super) struct EndpointLookup<'a> {
 }
 
 impl EndpointLookup<'_> {
-    /// Sets the address and signing keys of `outgoing` from the delivery's registered endpoint, if it has one.
-    pub(super) async fn resolve(
-        &self,
-        outgoing: &mut OutgoingMessage,
-    ) -> Result<Option<ResolvedEndpoint>, DeliveryEvent> {
+    /// Returns the delivery's registered endpoint, if it has one, or the event to settle if that may not be called.
+    pub(super) async fn read(&self) -> Result<Option<Arc<Endpoint>>, DeliveryEvent> {
         let deps = &self.engine.deps;
         let (Some(name), Some(endpoints)) = (self.delivery.endpoint_name(), &deps.endpoints) else { return Ok(None) };
         let owner = Owner::from_notification(&self.claim.notification);
@@ -72,17 +69,26 @@ impl EndpointLookup<'_> {
             // Add backoff. Otherwise a receiver that always requests a one-second delay would have its whole backlog
             // rewritten every second.
             Some(DeliveryEvent::Deferred { until, reason }) => {
-                return Err(self.engine.defer_with_backoff(self.delivery, until.since(now), reason));
+                Err(self.engine.defer_with_backoff(self.delivery, until.since(now), reason))
             }
-            Some(event) => return Err(event),
-            None => {}
+            Some(event) => Err(event),
+            None => Ok(Some(endpoint)),
         }
+    }
+
+    /// Sets the address and signing keys of `outgoing` from the delivery's registered endpoint, if it has one.
+    pub(super) async fn resolve(
+        &self,
+        outgoing: &mut OutgoingMessage,
+    ) -> Result<Option<ResolvedEndpoint>, DeliveryEvent> {
+        let Some(endpoint) = self.read().await? else { return Ok(None) };
+        let clock = &self.engine.deps.clock;
         // The URL is a secret, so it is withheld from the outbox, which shows addresses to anyone with read access.
         if self.provider.adapter.endpoint_rules().is_some() {
             outgoing.address = Address(endpoint.url.clone());
-            outgoing.signing_keys = endpoint.signing_keys(now).filter_map(|key| key.parse().ok()).collect();
+            outgoing.signing_keys = endpoint.signing_keys(clock.now()).filter_map(|key| key.parse().ok()).collect();
         }
-        Ok(Some(ResolvedEndpoint { endpoint, read_at: deps.clock.monotonic() }))
+        Ok(Some(ResolvedEndpoint { endpoint, read_at: clock.monotonic() }))
     }
 
     /// Checks right before the call that the endpoint still exists and still accepts calls.

@@ -1,14 +1,18 @@
 //! The lifecycle of webhook endpoints, and its effect on the deliveries waiting for them.
 
+use std::net::TcpStream;
 use std::time::Duration;
 
 use belfry_core::ports::clock::Clock;
 use belfry_core::system::SystemClock;
 use belfry_test_support::http_stub::HttpStub;
+use belfry_test_support::wait::wait_elapsed;
 use serde_json::{Value, json};
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 
-use super::{CONFIG, fast_retry_config, register_endpoint, respond_next, webhook_request};
+use super::{CONFIG, SIGNING_KEY, fast_retry_config, register_endpoint, respond_next, webhook_request};
 use crate::server::{LiveServer, on_both_stores, on_two_nodes};
 use crate::sms::expect_final_state;
 
@@ -89,6 +93,36 @@ fn waiting_deliveries_are_not_sent_to_a_moved_or_removed_endpoint() {
         assert_eq!(response["errors"][0]["pointer"], "/to/webhook");
         server.send("removed0", &webhook_request("endpoint:removed"));
     });
+}
+
+#[test]
+fn an_endpoint_that_is_removed_while_its_call_waits_for_a_connection_gets_nothing() {
+    let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
+    let listener = server.runtime.block_on(async {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        socket.listen(1).unwrap()
+    });
+    let address = listener.local_addr().unwrap();
+    // While the listener's queue is full, connection attempts get no answer.
+    let connect = || TcpStream::connect_timeout(&address, Duration::from_millis(200)).ok();
+    let queued_count = std::iter::from_fn(connect).take(16).count();
+    server.put("/v1/endpoints/slow", &json!({"url": format!("http://{address}/"), "secret": SIGNING_KEY}));
+    let id = server.send("slow", &webhook_request("endpoint:slow"));
+    server.wait_for_deliveries(&id, "the call begins", |notification| notification["state"] == "sending");
+    wait_elapsed(Duration::from_millis(300));
+    assert_eq!(server.call("DELETE", "/v1/endpoints/slow", None, None).0, 204);
+    wait_elapsed(Duration::from_secs(2));
+
+    let received_size = server.runtime.block_on(async {
+        for _ in 0..queued_count {
+            listener.accept().await.unwrap();
+        }
+        let read = async { listener.accept().await.unwrap().0.read(&mut [0; 64]).await.unwrap() };
+        tokio::time::timeout(Duration::from_secs(6), read).await.unwrap_or(0)
+    });
+    assert_eq!(received_size, 0);
+    expect_final_state(&server, &id, "suppressed");
 }
 
 #[test]

@@ -22,7 +22,7 @@ use crate::endpoints::EndpointLookup;
 use crate::leases::HeldLease;
 use crate::permits::ClaimPermit;
 use crate::stop_checks::StopCheck;
-use crate::{admission, destinations};
+use crate::{admission, destinations, sender_stop};
 
 /// An attempt that has not begun to send reads its delivery and consent again when they are this old.
 pub(super) const RECHECK_AFTER: Duration = Duration::from_secs(1);
@@ -92,7 +92,7 @@ impl Prepared<'_> {
 
     /// Reads what the admission decision needs again. Returns when the read began, if the call may still be made.
     async fn recheck(&self, delivery: &Delivery) -> Option<MonotonicTime> {
-        let &Attempt { engine, claim, class, .. } = self.attempt;
+        let &Attempt { engine, claim, class, provider, route, .. } = self.attempt;
         let read_at = engine.deps.clock.monotonic();
         let candidate = self.attempt.candidate(delivery);
         let consents = consent::load(engine, std::iter::once(candidate), Claimed::AfterWaiting);
@@ -100,6 +100,12 @@ impl Prepared<'_> {
         if stop_check != Some(StopCheck::NotStopped)
             || admission::decide(engine, candidate, class, &consents).await != Ok(None)
         {
+            return None;
+        }
+        let consent = consents.get(delivery.id).ok()?;
+        sender_stop::check(engine, provider, route, self.attempt.subject(delivery), &self.outgoing, consent).ok()?;
+        EndpointLookup { engine, claim, provider, delivery }.read().await.ok()?;
+        if destinations::is_outdated(engine, claim, delivery, self.admitted.admitted_at).await {
             return None;
         }
         // The delivery's own mark is no earlier call, which would tie it to its token.
