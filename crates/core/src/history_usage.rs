@@ -9,6 +9,7 @@ use crate::history_status::HistoryFault;
 use crate::platform::Platform;
 use crate::ports::StoreError;
 use crate::ports::deliveries::DeliveryStore;
+use crate::ports::history::Timeline;
 
 /// A marker showing that records have moved to a history store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +66,9 @@ pub struct PairedDatabase {
     pub id: String,
     /// Whether the operator has abandoned the database, so that erasures no longer cover it.
     pub is_abandoned: bool,
+    /// The newest timeline that any node has seen, so that none returns to a former primary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeline: Option<Timeline>,
 }
 
 impl Document for PairedDatabase {

@@ -46,7 +46,7 @@ impl Pairing {
         installation_secret: &[u8; 32],
         adoption_code: Option<String>,
     ) -> Self {
-        // The document is never rewritten and holds no secret, so it must not depend on keys that are rotated.
+        // The document is rarely rewritten and holds no secret, so it must not depend on keys that are rotated.
         let vault = Vault::new(documents, clock, "", installation_secret);
         let parts: [&[u8]; 2] = [b"history installation", installation_secret];
         let installation = derive_key(KeyKind::Document, &parts).to_string();
@@ -82,17 +82,19 @@ impl Pairing {
     /// # Errors
     /// A store is unavailable, or [`HistoryFault::WrongDatabase`].
     pub async fn pair(&self, paired_database: Option<PairedDatabase>, history: &dyn HistoryStore) -> Result<()> {
+        history.merge_timeline(paired_database.as_ref().and_then(|paired| paired.timeline));
         let identity = history.probe().await.map_err(to_outage)?;
         self.check(paired_database.as_ref(), &identity)?;
         if !history.bind(&identity, &self.installation).await.map_err(to_outage)? {
             return Err(self.mismatch_error(Mismatch::OtherInstallation, paired_database.as_ref(), &identity));
         }
-        let new_pairing = PairedDatabase { id: identity.database.clone(), is_abandoned: false };
+        let timeline = history.merge_timeline(None);
+        let new_pairing = PairedDatabase { id: identity.database.clone(), is_abandoned: false, timeline };
         if paired_database.as_ref() == Some(&new_pairing) {
             return Ok(());
         }
         match new_pairing.replace(&self.vault, paired_database.as_ref()).await? {
-            Some(stored) if stored == new_pairing => Ok(()),
+            Some(stored) if stored.id == new_pairing.id && !stored.is_abandoned => Ok(()),
             stored => Err(self.mismatch_error(Mismatch::OtherDatabase, stored.as_ref(), &identity)),
         }
     }

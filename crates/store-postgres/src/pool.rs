@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::ports::history::HistoryIdentity;
+use belfry_core::ports::history::{HistoryIdentity, Timeline};
 use belfry_domain::NotificationId;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -21,7 +21,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use crate::error::{Error, Result};
 use crate::options::{InvalidOption, PostgresOptions};
 use crate::sql;
-use crate::timeline::Timeline;
+use crate::timeline;
 use crate::tls::{self, SslMode};
 use crate::write_probe::WriteHealth;
 
@@ -191,6 +191,10 @@ impl Pool {
         connections.into_values().find(|connection| !self.is_outdated(connection)).ok_or(error)
     }
 
+    pub const fn has_several_hosts(&self) -> bool {
+        self.configs.len() > 1
+    }
+
     fn is_outdated(&self, connection: &Connection) -> bool {
         self.write_health.newest_timeline.is_outdated(connection.timeline)
     }
@@ -214,7 +218,7 @@ impl Pool {
         driver.spawn(async move {
             connection.await.ok();
         });
-        let timeline = if self.configs.len() > 1 { Timeline::read(&client).await } else { None };
+        let timeline = if self.has_several_hosts() { timeline::read(&client).await } else { None };
         Ok(Connection { client, _driver: driver, timeline, opened_at: Instant::now() })
     }
 

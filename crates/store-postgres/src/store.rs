@@ -10,7 +10,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::changes::{ChangeEntry, ChangePosition};
 use belfry_core::ports::history::{
     AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
-    HistoryStore, MovedDuplicate, RowVersion, TombstonePage, UpsertResult,
+    HistoryStore, MovedDuplicate, RowVersion, Timeline, TombstonePage, UpsertResult,
 };
 use belfry_core::ports::mirror::{MirrorHeader, MirrorRow};
 use belfry_core::ports::search::SearchQuery;
@@ -107,6 +107,10 @@ impl HistoryStore for PostgresHistory {
 
     async fn probe_writes(&self) -> Result<(), StoreError> {
         Ok(self.ensure_writable().await?)
+    }
+
+    fn merge_timeline(&self, known: Option<Timeline>) -> Option<Timeline> {
+        self.pool.write_health.newest_timeline.merge(known).filter(|_| self.pool.has_several_hosts())
     }
 
     async fn bind(&self, probed_identity: &HistoryIdentity, installation: &str) -> Result<bool, StoreError> {

@@ -1,6 +1,7 @@
 //! Tells a promoted server from the primary that it replaced, which may still accept writes. Every promotion begins a
 //! timeline with a higher number.
 
+use belfry_core::ports::history::Timeline;
 use parking_lot::Mutex;
 use tokio_postgres::Client;
 
@@ -9,26 +10,26 @@ const READ_TIMELINE: &str = "
     SELECT system_identifier, ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int4
     FROM pg_control_system()";
 
-#[derive(Clone, Copy)]
-pub(crate) struct Timeline {
-    /// Shared by a primary and its standbys.
-    system: i64,
-    number: i32,
+/// Returns `None` if the server does not reveal its timeline.
+pub(crate) async fn read(client: &Client) -> Option<Timeline> {
+    let row = client.query_typed(READ_TIMELINE, &[]).await.ok()?.pop()?;
+    Some(Timeline { system: row.try_get(0).ok()?, number: row.try_get(1).ok()? })
 }
 
-impl Timeline {
-    /// Returns `None` if the server does not reveal it.
-    pub async fn read(client: &Client) -> Option<Self> {
-        let row = client.query_typed(READ_TIMELINE, &[]).await.ok()?.pop()?;
-        Some(Self { system: row.try_get(0).ok()?, number: row.try_get(1).ok()? })
-    }
-}
-
-/// The newest timeline that any of this process's connections has seen.
+/// The newest timeline that any of this process's connections, or another node, has seen.
 #[derive(Default)]
 pub(crate) struct NewestTimeline(Mutex<Option<Timeline>>);
 
 impl NewestTimeline {
+    /// Remembers `known` if it is newer, and returns the newest. A connection knows better which system is in use.
+    pub fn merge(&self, known: Option<Timeline>) -> Option<Timeline> {
+        let mut newest = self.0.lock();
+        if known.is_some_and(|known| newest.is_none_or(|own| own.system == known.system && own.number < known.number)) {
+            *newest = known;
+        }
+        *newest
+    }
+
     /// Remembers `timeline` unless it is outdated, and returns whether it is.
     pub fn is_outdated(&self, timeline: Option<Timeline>) -> bool {
         let Some(timeline) = timeline else { return false };

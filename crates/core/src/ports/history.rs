@@ -317,6 +317,14 @@ pub struct HistoryIdentity {
     pub installation: Option<String>,
 }
 
+/// Tells a promoted database server from the primary that it replaced. Every promotion raises the number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Timeline {
+    /// Shared by a primary and its standbys.
+    pub system: i64,
+    pub number: i32,
+}
+
 /// The store of finished records. It never reads a clock. Where a method takes `now`, it ignores rows whose
 /// `expires_at` is at or before that time; other methods return expired rows and content until they are deleted.
 ///
@@ -332,6 +340,12 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// nothing.
     async fn probe_writes(&self) -> Result<(), StoreError> {
         Ok(())
+    }
+
+    /// Stops using the servers that are older than `known`, and returns the newest timeline that this process has seen.
+    /// Returns `None` if the store has no servers to choose from.
+    fn merge_timeline(&self, _known: Option<Timeline>) -> Option<Timeline> {
+        None
     }
 
     /// Assigns the database to `installation`, unless its identity has changed since a probe returned `probed`. Returns

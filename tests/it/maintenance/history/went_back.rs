@@ -159,10 +159,20 @@ fn a_former_primary_that_still_accepts_writes_is_not_used() {
     assert_ne!(standby.sql(read_size), old_size);
 
     drop(standby);
-    wait_until("the node refuses the former primary", TIMEOUT, || {
-        app.server.get("/readyz?verbose").to_string().contains("former primary").then_some(())
-    });
-    assert_eq!(app.status("GET", &trigger_path, None), 503);
+    let config_with = |url: &str| format!("[history]\nurl = '{url}'\nrecords = true\nmove_after = '1h'\n{CHANNELS}");
+    for _ in ["while running", "after a restart"] {
+        wait_until("the node refuses the former primary", TIMEOUT, || {
+            app.server.get("/readyz?verbose").to_string().contains("former primary").then_some(())
+        });
+        assert_eq!(app.status("GET", &trigger_path, None), 503);
+        app.server.restart(&config_with(&url));
+    }
+
+    // The operator returns to it on purpose.
+    for url in [app.postgres.url(), url] {
+        app.server.restart(&config_with(&url));
+        wait_until("the node uses it", TIMEOUT, || (app.status("GET", &trigger_path, None) == 404).then_some(()));
+    }
 }
 
 #[test]
