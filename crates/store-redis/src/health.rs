@@ -4,17 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use belfry_core::history_status::RedisLoss;
 use belfry_core::ports::StoreError;
 
 use crate::client::{ServerMemory, WaitFor};
 use crate::codec::{self, Result, corrupt};
-use crate::era::{Fork, era_start};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg};
-
-/// How long an old primary may go on acknowledging writes after the last that is known to be lost.
-const OLD_PRIMARY_MARGIN: Duration = Duration::from_secs(60);
 
 impl RedisStore {
     /// Checks the servers' configuration and that each shard accepts a write and a claim. Returns a message for each
@@ -79,24 +74,6 @@ impl RedisStore {
         self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed })
             .await
             .map(drop)
-    }
-
-    /// Makes a durable write on the shard. Returns the periods in which it may have lost writes that a run has outlived.
-    pub(super) async fn confirm_shard(&self, shard: u16) -> Result<Vec<RedisLoss>> {
-        self.write_probe(shard, WaitFor::Durable).await?;
-        // One server without history loses a trigger together with its profiles.
-        let has_runs_elsewhere = self.client.is_cluster() || self.has_history.load(Ordering::SeqCst);
-        if self.client.waits_for_replicas() || !has_runs_elsewhere {
-            return Ok(Vec::new());
-        }
-        let to_loss = |era: &String| {
-            Some(RedisLoss { since: Fork::of_era(era)?.at, until: era_start(era)?.plus(OLD_PRIMARY_MARGIN) })
-        };
-        let mut losses = Vec::from_iter(self.inspect_shard(shard).await?.eras.iter().filter_map(to_loss));
-        if let Some((latest, detected)) = losses.last_mut().zip(self.loss_gate.last_loss()) {
-            latest.until = latest.until.max(detected.until.plus(OLD_PRIMARY_MARGIN));
-        }
-        Ok(losses)
     }
 
     /// Whether the last check, about a second ago, found that this node can write.

@@ -106,6 +106,12 @@ impl Endpoint {
         redis.start_new_era().await
     }
 
+    /// Tells `target` when this store may have lost writes, because runs from those periods may still be waiting.
+    pub async fn copy_lost_periods(&self, target: &Self) -> Result<(), StoreError> {
+        let (Ok(source), Ok(target)) = (self.redis(&[]), target.redis(&[])) else { return Ok(()) };
+        target.add_lost_periods(&source.lost_periods().await?).await
+    }
+
     pub async fn losses(&self) -> Result<Vec<String>, StoreError> {
         let Ok(redis) = self.redis(&[]) else { return Ok(Vec::new()) };
         redis.losses().await

@@ -34,6 +34,7 @@ impl Run<'_> {
         let (mut state, total) = self.begin(resumed, database.as_ref()).await?;
         let verified = self.transfer(&mut state, database, total).await?;
         self.copy_settings().await?;
+        self.source.copy_lost_periods(self.destination()).await?;
         self.switch_records(&state).await?;
         self.set_marker(self.destination(), Marker::Copied, Some(state.id.to_string())).await?;
         self.save_state(&self.source, Marker::Retired, &state).await?;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_domain::{Key, UnixMs};
 
+use crate::history_status::RedisLoss;
 use crate::records::Result;
 
 /// How far a partition has been mirrored. It is stored in the partition, and so goes back with it.
@@ -186,6 +187,11 @@ pub trait MirrorSource: Send + Sync + 'static {
 
     /// Records a loss that lasted until `until`, if the partition is behind the mirror's `version`.
     async fn record_loss(&self, partition: u16, version: i64, until: i64) -> Result<()>;
+
+    /// Makes every partition remember the whole period of a loss, for the runs whose profiles it may have taken.
+    async fn add_lost_period(&self, _loss: RedisLoss) -> Result<()> {
+        Ok(())
+    }
 
     /// Records that a loss has been replayed, unless a later one has extended it.
     async fn end_loss(&self, partition: u16, loss: PartitionLoss) -> Result<()>;

@@ -181,7 +181,10 @@ impl CatchUp {
         let detected_at = self.mirror.clock.now();
         let last_loss = match LastLoss::load(vault).await? {
             Some(stored) if stored.until == loss.until => stored,
-            _ => LastLoss { until: loss.until, returned_at, detected_at }.store(vault).await?,
+            _ => {
+                self.mirror.redis.add_lost_period(loss).await?;
+                LastLoss { until: loss.until, returned_at, detected_at }.store(vault).await?
+            }
         };
         self.mirror.gate.set_last_loss(Some(last_loss));
         Ok(last_loss)

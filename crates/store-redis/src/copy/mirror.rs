@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use belfry_core::history_status::RedisLoss;
 use belfry_core::ports::copy::{BATCH_BYTES, BATCH_ITEMS};
 use belfry_core::ports::mirror::{
     MirrorBatch, MirrorEntry, MirrorRead, MirrorSource, MirrorState, PartitionLoss, PartitionProgress,
@@ -161,6 +162,10 @@ impl MirrorSource for RedisCopy {
 
     async fn record_loss(&self, partition: u16, version: i64, until: i64) -> Result<()> {
         self.partition(partition).run("record_loss", vec![signed_arg(version), signed_arg(until)]).await.map(drop)
+    }
+
+    async fn add_lost_period(&self, loss: RedisLoss) -> Result<()> {
+        self.add_lost_periods(&[loss]).await
     }
 
     async fn end_loss(&self, partition: u16, loss: PartitionLoss) -> Result<()> {

@@ -8,8 +8,8 @@ for at = 1, #ARGV, 5 do
   if field == 'p' and string.sub(key, #KEYS[1] + 1, -${NAME_DIGEST_LEN} - 1) == ':rcp' then
     index_addresses(key, command == 'HSET' and value)
   end
-  if command == 'SET' then
-    call('SET', key, value)
+  if command == 'SET' or command == 'RPUSH' then
+    call(command, key, value)
   elseif command == 'HSET' then
     call('HSET', key, field, value)
   elseif command == 'HDEL' then

@@ -11,6 +11,7 @@ use belfry_store_contract::fixture::{LEASE_MS, claim_request, ended, intent, not
 use belfry_store_contract::harness::{Harness, ManualClock};
 use belfry_store_contract::live_records::restore_request;
 use belfry_store_redis::client::RedisClient;
+use belfry_store_redis::copy::RedisCopy;
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::redis::RedisServer;
@@ -56,16 +57,14 @@ impl RollbackFixture {
     /// Creates another node on the same server.
     fn start_node(&self) -> (Harness, Arc<EventRecorder>) {
         let listener = Arc::new(EventRecorder::default());
+        (Harness::with_store(self.open_store(listener.clone()), &self.clock), listener)
+    }
+
+    fn open_store(&self, listener: Arc<EventRecorder>) -> Arc<RedisStore> {
         let client = RedisClient::from_url(&self.server.url()).unwrap();
         let clocks = Clocks { node: self.clock.clone(), store: StoreClock::Custom(self.clock.clone()) };
-        let store = RedisStore::new(
-            client,
-            KeyNames::new("belfry".into(), 1),
-            clocks,
-            listener.clone(),
-            belfry_test_support::redis::unique_instance_id(),
-        );
-        (Harness::with_store(store, &self.clock), listener)
+        let instance_id = belfry_test_support::redis::unique_instance_id();
+        RedisStore::new(client, KeyNames::new("belfry".into(), 1), clocks, listener, instance_id)
     }
 
     fn save_snapshot(&self) {
@@ -396,7 +395,7 @@ async fn a_lost_opt_out_is_reported_and_dated_from_the_last_write_that_survived(
 }
 
 #[tokio::test]
-async fn a_lost_period_is_still_known_after_the_next_failover() {
+async fn a_lost_period_is_still_known_after_the_next_failover_and_in_a_copy() {
     let (mut fixture, node, _) = RollbackFixture::with_saved_intent("first").await;
     node.store.enable_change_log();
     let owner = Owner { tenant: "acme".into(), environment: "live".into() };
@@ -410,4 +409,12 @@ async fn a_lost_period_is_still_known_after_the_next_failover() {
     }
     let losses = node.store.confirm_profiles(&owner, &["ann"]).await.remove(0).unwrap();
     assert_eq!(Vec::from_iter(losses.iter().map(|loss| loss.since)), expected_starts);
+
+    let periods = RedisCopy::new(fixture.open_store(Arc::default()), &[]).lost_periods().await.unwrap();
+    let target_fixture = RollbackFixture::new();
+    let (target, _) = target_fixture.start_node();
+    target.store.enable_change_log();
+    RedisCopy::new(target_fixture.open_store(Arc::default()), &[]).add_lost_periods(&periods).await.unwrap();
+    let copied = target.store.confirm_profiles(&owner, &["ann"]).await.remove(0).unwrap();
+    assert_eq!([copied[0].since, copied.last().unwrap().until], [losses[0].since, losses[1].until]);
 }
