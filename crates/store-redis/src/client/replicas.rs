@@ -1,15 +1,20 @@
 //! What this node knows about one primary's replicas.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use redis::Value;
 use tokio::time::Instant;
 
+use super::settings::Address;
+
 /// Once every wait has failed for this long, durable calls are refused without being run.
 const LACKING_AFTER: Duration = Duration::from_secs(1);
 /// If nothing has waited for this long, the next call finds out whether the replicas are back.
 const FAILURE_TTL: Duration = Duration::from_secs(3);
+/// How long a replica is remembered after it has left. By then, every reachable sentinel knows if it was promoted.
+const REPLICA_TTL: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub struct ReplicaStatus(Mutex<State>);
@@ -22,6 +27,8 @@ struct State {
     expected_count: u8,
     /// The primary's replication offset in its last reply to `ROLE`.
     last_offset: i64,
+    /// When the primary last listed each replica.
+    listed_at: BTreeMap<Address, Instant>,
 }
 
 impl ReplicaStatus {
@@ -53,6 +60,15 @@ impl ReplicaStatus {
         let offsets = replicas.iter().filter_map(|fields| fields.get(2)?.parse::<i64>().ok());
         let count = offsets.filter(|offset| *offset >= last_offset).count();
         state.expected_count = state.expected_count.max(count.try_into().unwrap_or(u8::MAX));
+        state.listed_at.retain(|_, at| at.elapsed() < REPLICA_TTL);
+        state.listed_at.extend(replicas.iter().filter_map(|fields| {
+            Some((Address { host: fields.first()?.clone(), port: fields.get(1)?.parse().ok()? }, Instant::now()))
+        }));
+    }
+
+    /// Returns the replicas that the primary has, or had until a few seconds ago.
+    pub fn recent_addresses(&self) -> Vec<Address> {
+        self.lock().listed_at.keys().cloned().collect()
     }
 
     /// Whether the primary has too few replicas for the configured durability.

@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
+use redis::Value;
 use tokio::time::Instant;
 
 use super::dial::Dialer;
@@ -26,6 +27,7 @@ struct SentinelAnswer {
     is_leading_failover: bool,
     /// Whether it has won the election for that failover, and so may have promoted a replica.
     is_promoting: bool,
+    other_sentinel_count: usize,
     address: Address,
 }
 
@@ -36,6 +38,7 @@ impl SentinelAnswer {
             epoch: fields.get("config-epoch")?.parse().ok()?,
             is_leading_failover: fields.get("flags").is_some_and(|flags| flags.contains("failover_in_progress")),
             is_promoting: fields.get("failover-state").is_some_and(|state| state != "wait_start"),
+            other_sentinel_count: fields.get("num-other-sentinels").and_then(|count| count.parse().ok()).unwrap_or(0),
             address: Address { host: fields.get("ip")?.clone(), port: fields.get("port")?.parse().ok()? },
         })
     }
@@ -91,13 +94,24 @@ pub async fn discover(
     }
 }
 
-/// Whether a sentinel has replaced the server, or is doing so.
+/// Whether a sentinel has replaced the server, or is doing so. One that is silent or not in the URL may be doing so too,
+/// and then only the promoted replica can tell.
 pub async fn is_being_replaced(server: &ServerContext) -> bool {
     let Topology::Sentinel { sentinels, primary_name } = &server.topology else { return false };
-    let replies = query_all(&server.dialer, sentinels, primary_name, Instant::now() + QUERY_TIMEOUT).await;
+    let deadline = Instant::now() + QUERY_TIMEOUT;
+    let replicas = server.replicas.recent_addresses();
+    let role_checks = join_all(replicas.iter().map(|replica| is_primary(&server.dialer, replica, deadline)));
+    let (replies, roles) = join(query_all(&server.dialer, sentinels, primary_name, deadline), role_checks).await;
     let answers = Vec::from_iter(replies.into_iter().flatten());
-    answers.iter().any(|answer| answer.is_promoting && answer.address == server.address)
+    let have_all_answered = answers.iter().map(|answer| answer.other_sentinel_count).max().unwrap_or(0) < answers.len();
+    (!have_all_answered && roles.iter().any(|role| matches!(role, Ok(true))))
+        || answers.iter().any(|answer| answer.is_promoting && answer.address == server.address)
         || choose_primary(answers).is_some_and(|address| address != server.address)
+}
+
+async fn is_primary(dialer: &Dialer, address: &Address, deadline: Instant) -> Result<bool, RedisErrorKind> {
+    let reply = dialer.connect(address, deadline).await?.query(&redis::cmd("ROLE"), deadline).await?;
+    Ok(matches!(reply.as_sequence(), Some([Value::BulkString(role), ..]) if role == b"master"))
 }
 
 async fn query_all(
