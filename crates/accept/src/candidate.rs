@@ -1,6 +1,7 @@
 //! A request that has been prepared (validated and planned) but not yet stored.
 
 use belfry_core::ports::deliveries::NewNotification;
+use belfry_domain::notification::ChannelSkipReason;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{DeliveryId, Lane, NotificationId, UnixMs};
@@ -75,6 +76,15 @@ impl Candidate {
             .flat_map(|planned| &planned.deliveries)
             .map(|delivery| delivery.lane.clone())
             .collect()
+    }
+
+    /// Whether a workflow's step has left out a channel on which its recipient has no address.
+    #[must_use]
+    pub fn step_lacks_an_address(&self) -> bool {
+        let origins = self.plan.iter().flatten().flat_map(|planned| &planned.notification.workflow);
+        origins
+            .flat_map(|origin| origin.skipped_channels.values())
+            .any(|reason| *reason == ChannelSkipReason::NoAddress)
     }
 
     /// Makes the deliveries expire by `deadline`. The notification keeps its own expiry, so the deadline does not count

@@ -95,6 +95,12 @@ impl StoredRecipients {
         !self.deleted.is_empty() && read_id().is_some_and(|id| self.deleted.contains(&id))
     }
 
+    /// Whether a profile or a device is stored.
+    #[must_use]
+    pub fn contains(&self, recipient: &str) -> bool {
+        self.by_id.contains_key(recipient)
+    }
+
     /// Whether a profile is stored. A recipient can have devices without one.
     #[must_use]
     pub fn has_profile(&self, recipient: &str) -> bool {

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::callers::{self, address, email, scheduled_email, trigger};
 use super::checker::{Checker, LongWork};
 use super::redis::Topology;
-use super::site::{Durability, NODE_COUNT, Site, TIMEOUT};
+use super::site::{Durability, NODE_COUNT, Node, Site, TIMEOUT};
 
 /// Enough to reach every primary of a Cluster.
 const EMAIL_COUNT: usize = 40;
@@ -79,6 +79,25 @@ fn a_failover_while_writes_are_paused_loses_nothing_even_with_ack() {
 }
 
 #[test]
+fn a_failover_by_an_unlisted_sentinel_loses_nothing_with_a_replica() {
+    let mut site = Site::start(Topology::Sentinel, Durability::OneReplica);
+    let leader = format!("{},", site.redis.sentinels[0].address());
+    site.nodes.iter().for_each(|node| node.edit_config(&leader, ""));
+    site.nodes = std::mem::take(&mut site.nodes).into_iter().map(Node::restart).collect();
+    site.wait_until_ready();
+    let long_work = LongWork::start(&site);
+    let intents = callers::call_during(&site, 6, || {
+        wait_elapsed(Duration::from_secs(3));
+        let primary = site.redis.primaries()[0];
+        site.redis.request_failover();
+        site.redis.wait_for_failover(primary);
+        site.redis.wait_until_healthy();
+    });
+    assert_eq!(Checker::new(&site, &[]).check(&intents, &long_work), 0);
+    assert_eq!(site.loss_alerts(), [""; 0]);
+}
+
+#[test]
 fn a_long_split_with_ack_is_one_incident_that_is_dated_from_its_start() {
     let site = Site::start(Topology::Sentinel, Durability::Ack);
     let report = site.nodes[0].doctor();
@@ -126,17 +145,22 @@ fn a_run_whose_profile_a_failover_lost_fails_and_can_be_redriven() {
     );
     let primary = site.redis.primaries()[0];
     let cut = site.split(primary, 0);
-    let id = site.post(0, "/v1/workflows/late-offer/trigger", "ann", &trigger("ann"))["id"].clone();
+    // Bob's step could go to his inbox alone.
+    let triggers = [("ann", "late-offer"), ("bob", "late-news")].map(|(name, workflow)| {
+        (name, site.post(0, &format!("/v1/workflows/{workflow}/trigger"), name, &trigger(name))["id"].clone())
+    });
     site.redis.wait_for_failover(primary);
     cut.heal();
 
-    let run = wait_until("the run ends", TIMEOUT, || {
-        let runs = site.get(&format!("/v1/triggers/{}/runs", id.as_str().unwrap()))?;
-        Some(runs["data"][0].clone()).filter(|run| run["ended_at"].is_string())
-    });
-    assert_eq!([&run["state"], &run["error"]["code"]], ["failed", "restored"], "{run}");
-    site.request(0, |client| client.put_json("/v1/recipients/ann", &json!({"email": address("ann")})));
-    let redrive_path = format!("/v1/runs/{}/redrive", run["id"].as_str().unwrap());
-    assert_eq!(site.request(0, |client| client.post(&redrive_path, "redrive", &json!({}))).status, 204);
-    wait_until("the email arrives", TIMEOUT, || (site.sink.received_count("ann") == 1).then_some(()));
+    for (name, id) in triggers {
+        let run = wait_until("the run ends", TIMEOUT, || {
+            let runs = site.get(&format!("/v1/triggers/{}/runs", id.as_str().unwrap()))?;
+            Some(runs["data"][0].clone()).filter(|run| run["ended_at"].is_string())
+        });
+        assert_eq!([&run["state"], &run["error"]["code"]], ["failed", "restored"], "{run}");
+        site.request(0, |client| client.put_json(&format!("/v1/recipients/{name}"), &json!({"email": address(name)})));
+        let redrive_path = format!("/v1/runs/{}/redrive", run["id"].as_str().unwrap());
+        assert_eq!(site.request(0, |client| client.post(&redrive_path, name, &json!({}))).status, 204);
+        wait_until("the email arrives", TIMEOUT, || (site.sink.received_count(name) == 1).then_some(()));
+    }
 }

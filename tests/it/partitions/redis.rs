@@ -39,7 +39,7 @@ impl Server {
         Self { host, process }
     }
 
-    fn address(&self) -> String {
+    pub fn address(&self) -> String {
         format!("{}:{}", self.host.address, self.process.port())
     }
 

@@ -29,7 +29,7 @@ const WORKFLOW: &str = r#"
 class = "marketing"
 steps = [{ name = "wait", delay = "2s" }, { name = "offer", send = { channels = ["email"], template = "offer" } }]
 "#;
-const TEMPLATE_META: &str = "description = \"An offer.\"\nchannels = [\"email\"]\nlocale = \"en\"\n";
+const TEMPLATE_META: &str = "description = \"An offer.\"\nchannels = [\"email\", \"inbox\"]\nlocale = \"en\"\n";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
@@ -64,10 +64,19 @@ impl Node {
         write("keys", &"5f".repeat(32));
         write("workflows/offer.toml", WORKFLOW);
         write("workflows/late-offer.toml", &WORKFLOW.replace("2s", "40s"));
+        write("workflows/late-news.toml", &WORKFLOW.replace("2s", "40s").replace(r#""email""#, r#""inbox", "email""#));
+        write("templates/offer/push.json", r#"{"title": "An offer", "body": "Everything must go."}"#);
         write("templates/offer/meta.toml", TEMPLATE_META);
         write("templates/offer/subject.txt", "{{ name }}");
         write("templates/offer/text.txt", "Everything must go.");
         Self { server: host.run(|| directory.start_program(&program(), &["--output", "json"])), host, directory }
+    }
+
+    pub fn edit_config(&self, old: &str, new: &str) {
+        let path = self.directory.folder().join("belfry.toml");
+        let config = fs::read_to_string(&path).unwrap();
+        assert!(config.contains(old), "{config}");
+        fs::write(path, config.replace(old, new)).unwrap();
     }
 
     pub fn restart(self) -> Self {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use belfry_accept::Candidate;
 use belfry_accept::channels::{is_missing_provider, unusable_channel_reason};
 use belfry_accept::rollout::should_await_rollout;
 use belfry_accept::stored_recipients::StoredRecipients;
@@ -12,7 +13,7 @@ use belfry_core::records::Result;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{ActionResult, RunError};
-use belfry_request::fields::FieldProblem;
+use belfry_request::fields::{FieldProblem, ProblemKind};
 use belfry_templates::RenderErrorKind;
 use futures::future::join_all;
 
@@ -29,7 +30,43 @@ const PROFILE_WAIT: Duration = Duration::from_secs(60);
 const MIN_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(1);
 const MAX_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(5);
 
+impl PendingSend {
+    fn was_triggered_during(&self, losses: &[RedisLoss]) -> bool {
+        let triggered_at = self.run.trigger.state.created_at;
+        self.run.state().redrives == 0 && losses.iter().any(|loss| (loss.since..=loss.until).contains(&triggered_at))
+    }
+}
+
 impl Sends {
+    /// Removes the sends that pass over a channel only because their recipient may have been lost, and returns them as
+    /// refusals. Otherwise they would end in the inbox alone. Those that cannot be checked are dropped, and retried.
+    pub(super) async fn remove_sends_with_lost_profiles(
+        &self,
+        sends: &mut Vec<(PendingSend, Candidate)>,
+        recipients: &StoredRecipients,
+    ) -> Vec<(PendingSend, Vec<FieldProblem>)> {
+        let is_suspect = |(send, candidate): &mut (PendingSend, Candidate)| {
+            let leaves_choice_to_class = send.send_step().is_some_and(|(_, step)| step.channels.is_empty());
+            (leaves_choice_to_class || candidate.step_lacks_an_address()) && !recipients.contains(send.run.recipient())
+        };
+        let suspects = Vec::from_iter(sends.extract_if(.., is_suspect));
+        let Some(owner) = suspects.first().map(|(send, _)| send.run.trigger.state.owner()) else { return Vec::new() };
+        let recipient_ids = Vec::from_iter(suspects.iter().map(|(send, _)| send.run.recipient()));
+        let confirmations = self.deliveries.confirm_profiles(&owner, &recipient_ids).await;
+        let mut refusals = Vec::new();
+        for ((send, candidate), confirmation) in suspects.into_iter().zip(confirmations) {
+            match confirmation {
+                Ok(losses) if send.was_triggered_during(&losses) => {
+                    let problem = FieldProblem::new("/to", "is not stored").with_kind(ProblemKind::MissingAddress);
+                    refusals.push((send, vec![problem]));
+                }
+                Ok(_) => sends.push((send, candidate)),
+                Err(error) => self.records.report(error),
+            }
+        }
+        refusals
+    }
+
     /// Returns the runs whose refusal is final, and those that wait for a profile. All have one owner. `read_in` is the
     /// store's epoch from before their recipients and templates were read.
     pub(super) async fn handle_refusals(
@@ -94,9 +131,7 @@ impl Sends {
             return Ok(Some(self.record_result(send.run, ActionResult::Blocked)));
         }
         let lacks_profile = lacks_address(&problems) && !recipients.has_profile(send.run.recipient());
-        let may_have_lost_profile = lacks_profile
-            && send.run.state().redrives == 0
-            && losses.iter().any(|loss| (loss.since..=loss.until).contains(&send.run.trigger.state.created_at));
+        let may_have_lost_profile = lacks_profile && send.was_triggered_during(&losses);
         if lacks_profile && let Some(check_at) = self.next_profile_check(&send, may_have_lost_profile) {
             send.run.retry_at = Some(check_at);
             return Ok(Some(send.run));

@@ -215,8 +215,7 @@ impl Sends {
             }
             inputs => inputs?,
         };
-        let mut candidates = Vec::with_capacity(sends.len());
-        let mut valid_sends = Vec::with_capacity(sends.len());
+        let mut prepared = Vec::with_capacity(sends.len());
         let mut refusals = Vec::new();
         let preparer = SendPreparer {
             intake: &*self.intake,
@@ -241,12 +240,14 @@ impl Sends {
                 candidate.expire_deliveries_by(deadline);
             }
             if candidate.problems().is_empty() {
-                valid_sends.push((send, candidate.lanes()));
-                candidates.push(candidate);
+                prepared.push((send, candidate));
             } else {
                 refusals.push((send, candidate.problems().to_vec()));
             }
         }
+        refusals.extend(self.remove_sends_with_lost_profiles(&mut prepared, &preparer.recipients).await);
+        let (valid_sends, candidates): (Vec<_>, Vec<_>) =
+            prepared.into_iter().map(|(send, candidate)| ((send, candidate.lanes()), candidate)).unzip();
         let mut runs = Vec::with_capacity(valid_sends.len() + refusals.len());
         let mut lanes = Vec::new();
         for ((send, send_lanes), outcome) in valid_sends.into_iter().zip(self.intake.accept(&caller, candidates).await?)
