@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_progress_outlasts_the_stall_timeout() {
+    fn steady_progress_outlasts_the_stall_timeout() {
         assert_eq!(simulate(|seconds| if seconds < 600 { Err(seconds / 29) } else { Ok(()) }), (Ok(()), 600));
     }
 

@@ -53,7 +53,7 @@ async fn read_livez_response(stream: &mut TcpStream) -> String {
 }
 
 #[tokio::test]
-async fn slow_request_headers_time_out() {
+async fn request_headers_that_arrive_slowly_time_out() {
     let server_limits = ServerLimits { header_timeout: Duration::from_millis(200), ..ServerLimits::default() };
     let app = TestApp::with_options(TestAppOptions { server_limits, ..TestAppOptions::default() }).await;
     // Three cases: no bytes at all, partial headers, and partial headers of a second request.

@@ -78,7 +78,7 @@ fn deliveries_alternate_with_other_jobs_also_when_each_turn_runs_one_job() {
 }
 
 #[test]
-fn slow_deliveries_are_rescheduled_at_the_rate_of_rendering() {
+fn deliveries_that_render_slowly_are_rescheduled_at_the_rate_of_rendering() {
     let mut test = TestQueue::new();
     test.push("a", Purpose::Delivery).unwrap();
     test.push("a", Purpose::Delivery).unwrap();
