@@ -52,7 +52,7 @@ fn the_scenario_emits_and_stores_the_released_names() {
 }
 
 #[test]
-fn a_store_that_keeps_format_0_2_has_only_the_names_of_that_format() {
+fn slow_a_store_that_keeps_format_0_2_has_only_the_names_of_that_format() {
     let mut installation = Installation::new(Store::Sqlite, &program::repository_root().join("tests/compat/inputs"));
     installation.keep_rollback = true;
     scenario::run(&mut installation);

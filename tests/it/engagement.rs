@@ -226,7 +226,7 @@ fn a_restore_returns_the_times_and_counts_to_the_backup_and_a_lost_click_can_cou
 }
 
 #[test]
-fn a_click_during_an_outage_of_the_history_store_redirects_and_is_recorded_later() {
+fn slow_a_click_during_an_outage_of_the_history_store_redirects_and_is_recorded_later() {
     let mut postgres = PostgresServer::start();
     let config = format!("{CONFIG}[history]\nurl = '{}'\nmove_after = '0s'", postgres.url());
     let server = LiveServer::start_persistent(Runtime::new().unwrap(), &config, &[]);

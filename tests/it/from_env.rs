@@ -157,7 +157,7 @@ fn node_warnings(overview: &Value) -> Vec<String> {
 }
 
 #[test]
-fn two_nodes_run_from_three_platform_variables_and_a_bootstrap_key() {
+fn slow_two_nodes_run_from_three_platform_variables_and_a_bootstrap_key() {
     let platform = Platform::start();
     let [first, second] = platform.start_two_nodes();
     let email =
@@ -191,7 +191,7 @@ fn two_nodes_run_from_three_platform_variables_and_a_bootstrap_key() {
 }
 
 #[test]
-fn a_password_that_is_changed_in_the_dashboard_reaches_both_nodes() {
+fn slow_a_password_that_is_changed_in_the_dashboard_reaches_both_nodes() {
     let platform = Platform::start();
     let nodes = platform.start_two_nodes();
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -245,7 +245,7 @@ fn an_existing_installation_keeps_its_records_in_redis() {
 }
 
 #[test]
-fn the_dashboard_has_every_node_s_warnings_also_after_a_reload() {
+fn slow_the_dashboard_has_every_node_s_warnings_also_after_a_reload() {
     let platform = Platform::start();
     let [first, second] = platform.start_two_nodes();
     let cookie = first.sign_in();

@@ -113,7 +113,7 @@ impl<'a> App<'a> {
 }
 
 #[test]
-fn after_a_reset_the_same_requests_send_again_with_the_same_definitions() {
+fn slow_after_a_reset_the_same_requests_send_again_with_the_same_definitions() {
     on_every_store(CONFIG, |server| {
         let app = App::new(server, "default", "test");
         let others = [("other", "test"), ("default", "staging"), ("default", "live")]

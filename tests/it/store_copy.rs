@@ -111,7 +111,7 @@ async fn copy_in_steps(from: &Config, to: &Config, part_count: usize) -> Counts 
 }
 
 #[tokio::test]
-async fn every_step_can_be_interrupted_up_to_history() {
+async fn slow_every_step_can_be_interrupted_up_to_history() {
     let undisturbed = Source::new();
     let reference = undisturbed.config(&new_redis(1));
     let expected = copy(&undisturbed.config(""), &reference, &|_| Ok(())).await.unwrap().verified;

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn no_email_of_a_burst_needs_a_second_render() {
+    fn slow_no_email_of_a_burst_needs_a_second_render() {
         const COUNT: u32 = 6_000;
         let cache = RecentRenders::default();
         let receipt = receipts();

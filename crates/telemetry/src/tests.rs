@@ -161,7 +161,7 @@ fn count_series(metrics_text: &str) -> usize {
 }
 
 #[test]
-fn series_count_stays_bounded_for_arbitrary_events() {
+fn slow_series_count_stays_bounded_for_arbitrary_events() {
     let recorder = test_recorder();
     for index in 0..50_000 {
         recorder.record(&random_event(index));

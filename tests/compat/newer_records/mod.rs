@@ -230,12 +230,12 @@ fn keeps_waits_and_resumes(store: Store) {
 }
 
 #[test]
-fn a_redis_node_keeps_them_and_waits() {
+fn slow_a_redis_node_keeps_them_and_waits() {
     keeps_waits_and_resumes(Store::Redis);
 }
 
 #[test]
-fn a_sqlite_node_keeps_them_and_waits() {
+fn slow_a_sqlite_node_keeps_them_and_waits() {
     keeps_waits_and_resumes(Store::Sqlite);
 }
 

@@ -10,7 +10,7 @@ use crate::program::copy_directory;
 use crate::replay::READ;
 
 #[test]
-fn drafts_histories_and_tests_survive_a_rotation_and_a_restore() {
+fn smoke_drafts_histories_and_tests_survive_a_rotation_and_a_restore() {
     let mut installation = open(Store::Sqlite);
     let api = installation.start(TODAY);
     api.publish_template("plain", "Hello");

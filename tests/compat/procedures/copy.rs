@@ -93,7 +93,7 @@ fn old_links_keys_and_consent_work_on_redis_and_postgres() {
 }
 
 #[test]
-fn encrypted_names_are_readable_after_a_copy() {
+fn smoke_encrypted_names_are_readable_after_a_copy() {
     let mut installation = open(Store::Sqlite);
     installation.start(TODAY).call("PUT /v1/recipients/zoe", json!({"name": "Zoe Moss"}));
     installation.stop();
@@ -191,7 +191,7 @@ fn refusals_change_nothing() {
 }
 
 #[test]
-fn an_empty_redis_beside_a_sqlite_file_warns_and_is_then_no_target() {
+fn smoke_an_empty_redis_beside_a_sqlite_file_warns_and_is_then_no_target() {
     let mut installation = open(Store::Sqlite);
     prepare(&mut installation, |installation| installation.store = Store::Redis);
     installation.start_server("");

@@ -82,7 +82,7 @@ fn a_reply_outlives_every_procedure_and_then_expires() {
 }
 
 #[test]
-fn a_store_copy_keeps_a_reply_its_id_and_the_send_that_a_later_one_answers() {
+fn smoke_a_store_copy_keeps_a_reply_its_id_and_the_send_that_a_later_one_answers() {
     let meta = ApiStub::start([ApiReply::json(200, &json!({"messages": [{"id": "wamid.1"}]}))]);
     let [failing_sink, sink] = [503, 200].map(|status| ApiStub::start([ApiReply::text(status, "")]));
     let (mut installation, api) = start_with_failing_sink(Store::Sqlite, &meta, &failing_sink);

@@ -131,7 +131,7 @@ fn a_connection_outlives_every_procedure_and_the_rest_expires() {
 }
 
 #[test]
-fn a_failed_oauth_logs_its_cause() {
+fn smoke_a_failed_oauth_logs_its_cause() {
     let slack = ApiStub::start([ApiReply::json(200, &json!({"ok": false, "error": "bad_redirect_uri"}))]);
     let mut installation = open_with_slack(Store::Sqlite, &slack);
     let api = installation.start("2026-01-15T20:00:00Z");

@@ -24,7 +24,7 @@ fn count_readable_snapshots(installation: &Installation) -> u32 {
 }
 
 #[test]
-fn snapshots_stay_readable_by_version_0_2_until_they_are_reencrypted() {
+fn smoke_snapshots_stay_readable_by_version_0_2_until_they_are_reencrypted() {
     let mut installation = open(Store::Sqlite);
     let api = installation.start(TODAY);
     schedule_with_new_template(&api, "first");
@@ -102,7 +102,7 @@ fn the_last_release_sends_a_message_whose_requested_expiry_is_after_that_of_its_
 }
 
 #[test]
-fn a_device_id_with_a_number_sign_waits_for_format_0_4_and_then_gets_pushes() {
+fn smoke_a_device_id_with_a_number_sign_waits_for_format_0_4_and_then_gets_pushes() {
     let mut installation = open(Store::Sqlite);
     let device = json!({"kind": "fcm", "token": "zoes-phone"});
     let register = "PUT /v1/recipients/zoe/devices/DEVICE%237";

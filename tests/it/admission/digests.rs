@@ -268,7 +268,7 @@ fn a_cancellation_counts_an_item_whose_digest_was_sent(app: LiveServer) {
 }
 
 #[test]
-fn a_digest_that_needs_several_passes_to_split_still_completes() {
+fn slow_a_digest_that_needs_several_passes_to_split_still_completes() {
     const ITEM_COUNT: usize = 70;
     let config = digest_config("1h").replace("digest_max_items = 3", &format!("digest_max_items = {ITEM_COUNT}"));
     // The template fails to render for two or more items, so the digest is split into one message per item.

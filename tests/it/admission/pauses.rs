@@ -49,11 +49,11 @@ macro_rules! test_on_both_stores {
 }
 
 test_on_both_stores!(
-    a_paused_channel_causes_no_claims_and_resumes_immediately,
+    slow_a_paused_channel_causes_no_claims_and_resumes_immediately,
     a_paused_class_is_deferred_with_a_reason_and_sent_after_resume,
-    a_pause_survives_a_restart,
-    a_pause_expires_automatically,
-    codes_are_sent_unless_the_pause_is_forced,
+    slow_a_pause_survives_a_restart,
+    slow_a_pause_expires_automatically,
+    slow_codes_are_sent_unless_the_pause_is_forced,
     a_tenant_pause_affects_only_that_tenant,
     templates_and_groups_are_held_by_name,
 );
@@ -92,7 +92,7 @@ fn seconds_from_now(seconds: i64) -> String {
 }
 
 /// Claiming a paused delivery defers it, so one that is still queued was never claimed.
-fn a_paused_channel_causes_no_claims_and_resumes_immediately(app: LiveServer) {
+fn slow_a_paused_channel_causes_no_claims_and_resumes_immediately(app: LiveServer) {
     const MESSAGE_COUNT: usize = 1_000;
     let created_pause =
         create_pause(&app, &json!({"what": "channel", "name": "email", "why": "the relay is being moved"}));
@@ -166,7 +166,7 @@ fn a_paused_class_is_deferred_with_a_reason_and_sent_after_resume(app: LiveServe
     assert_eq!(app.wait_until_terminal(&id)["state"], "accepted");
 }
 
-fn a_pause_survives_a_restart(mut app: LiveServer) {
+fn slow_a_pause_survives_a_restart(mut app: LiveServer) {
     let created_pause = create_pause(&app, &json!({"what": "all", "forced": true}));
     let id = app.send("one", &email_request("code"));
     app.restart(EMAIL_CONFIG);
@@ -177,7 +177,7 @@ fn a_pause_survives_a_restart(mut app: LiveServer) {
     assert_eq!(app.wait_until_terminal(&id)["state"], "accepted");
 }
 
-fn a_pause_expires_automatically(app: LiveServer) {
+fn slow_a_pause_expires_automatically(app: LiveServer) {
     let ends_at = seconds_from_now(3);
     create_pause(&app, &json!({"what": "class", "name": "receipt", "until": ends_at}));
     create_pause(&app, &json!({"what": "provider", "name": "pretend", "until": ends_at}));
@@ -191,7 +191,7 @@ fn a_pause_expires_automatically(app: LiveServer) {
     wait_until("no pause is active", TIMEOUT, || app.metrics().contains("\nbelfry_pauses 0").then_some(()));
 }
 
-fn codes_are_sent_unless_the_pause_is_forced(app: LiveServer) {
+fn slow_codes_are_sent_unless_the_pause_is_forced(app: LiveServer) {
     let mut request = json!({"what": "class", "name": "code"});
     let (status, response) = app.call("POST", "/v1/pauses", None, Some(&request));
     assert_eq!((status, &response["errors"][0]["pointer"]), (422, &json!("/name")), "{response}");
@@ -274,7 +274,7 @@ fn templates_and_groups_are_held_by_name(app: LiveServer) {
 }
 
 #[test]
-fn a_pause_created_on_one_node_applies_to_every_node() {
+fn slow_a_pause_created_on_one_node_applies_to_every_node() {
     let server = RedisServer::start(RedisOptions::default());
     let (first_config, second_config) = (redis_config(&server), redis_config(&server));
     let first_node = LiveServer::start_with_store(runtime(), &first_config, EMAIL_CONFIG);

@@ -57,7 +57,7 @@ fn assert_ends(server: &LiveServer, id: &str, expected: &str) {
 }
 
 #[test]
-fn a_message_that_waited_does_not_reach_whoever_has_the_address_or_the_id_next() {
+fn slow_a_message_that_waited_does_not_reach_whoever_has_the_address_or_the_id_next() {
     let cases: [(&str, &str, &[&str], &str); 10] = [
         ("news", "email", &[DELETED], RECIPIENT_GONE),
         ("news", "email", &[DELETED, "old"], RECIPIENT_GONE),

@@ -69,7 +69,7 @@ fn a_rate_limited_chat_is_deferred_without_blocking_other_chats() {
 }
 
 #[test]
-fn an_older_version_is_not_resent_after_a_newer_one() {
+fn slow_an_older_version_is_not_resent_after_a_newer_one() {
     let (server, [slack, ..]) = start_with_mock_platforms();
     let send = |text: &str, version: u8| {
         let request = json!({"class": "security", "to": {"chat": format!("{}/ops", slack.url)}, "channels": ["chat"],
@@ -89,7 +89,7 @@ fn an_older_version_is_not_resent_after_a_newer_one() {
 }
 
 #[test]
-fn the_same_refusal_for_many_chats_becomes_an_account_error() {
+fn slow_the_same_refusal_for_many_chats_becomes_an_account_error() {
     // Anyone can host a Teams workflow, so refusals from Teams do not raise an alert.
     for (platform_index, status, raises_alert) in [(0, 400, true), (2, 403, false)] {
         let (server, stubs) = start_with_mock_platforms();

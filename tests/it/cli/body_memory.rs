@@ -25,7 +25,7 @@ fn gzip_repeated(prefix: &str, (item, mebibytes): (&str, usize), suffix: &str) -
 }
 
 #[test]
-fn concurrent_bodies_of_tiny_values_stay_within_the_budget() {
+fn slow_concurrent_bodies_of_tiny_values_stay_within_the_budget() {
     let dir = tempfile::tempdir().unwrap();
     let server = ServerProcess::start(dir.path(), &["--ephemeral", "--port", "0"], &[("BELFRY_BOOTSTRAP_KEY", KEY)]);
     drop(rustls::crypto::ring::default_provider().install_default());

@@ -6,7 +6,7 @@ use super::run;
 use super::server_process::ServerProcess;
 
 #[test]
-fn a_broadcast_pauses_after_its_canary_and_its_export_references_the_rows() {
+fn slow_a_broadcast_pauses_after_its_canary_and_its_export_references_the_rows() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);

@@ -167,7 +167,7 @@ fn cancelling_and_deleting_say_how_many_runs_remain_and_can_end_them() {
 
 /// The progress printed before the command is killed contains the cursor to resume from.
 #[test]
-fn a_cancel_killed_half_way_resumes_from_its_cursor() {
+fn slow_a_cancel_killed_half_way_resumes_from_its_cursor() {
     const NOTIFICATION_COUNT: usize = 2_500;
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
@@ -200,7 +200,7 @@ fn a_cancel_killed_half_way_resumes_from_its_cursor() {
 }
 
 #[test]
-fn an_interrupted_cancel_reports_its_progress_and_cursor() {
+fn slow_an_interrupted_cancel_reports_its_progress_and_cursor() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let key_flags = api_key_flags(dir);

@@ -88,7 +88,7 @@ impl Importer {
 }
 
 #[test]
-fn an_audience_and_both_imports_agree_on_each_list() {
+fn slow_an_audience_and_both_imports_agree_on_each_list() {
     let importer = Importer::start();
     let broadcast = importer.create_broadcast();
     for (number, ContactList { columns, rows, kinds }) in LISTS.iter().enumerate() {
@@ -135,7 +135,7 @@ fn a_script_reaches_nobody_whose_consent_is_not_understood() {
 }
 
 #[test]
-fn a_yes_or_no_under_a_name_that_is_not_understood_waits_for_an_answer_by_every_way_in() {
+fn slow_a_yes_or_no_under_a_name_that_is_not_understood_waits_for_an_answer_by_every_way_in() {
     let importer = Importer::start();
     let dir = importer.dir.path();
     let broadcast = importer.create_broadcast();
@@ -244,7 +244,7 @@ fn a_no_to_texts_stops_only_texts() {
 }
 
 #[test]
-fn hidden_rows_are_a_question_on_a_terminal_and_a_warning_for_a_script() {
+fn slow_hidden_rows_are_a_question_on_a_terminal_and_a_warning_for_a_script() {
     let importer = Importer::start();
     let dir = importer.dir.path();
     let broadcast = importer.create_broadcast();
@@ -271,7 +271,7 @@ fn hidden_rows_are_a_question_on_a_terminal_and_a_warning_for_a_script() {
 }
 
 #[test]
-fn repeated_rows_are_reported_by_line_and_each_answer_sends_a_row_once() {
+fn slow_repeated_rows_are_reported_by_line_and_each_answer_sends_a_row_once() {
     let importer = Importer::start();
     let dir = importer.dir.path();
     let file = "Contact ID,email,order,unused\n,pat@example.com,10,\n,PAT@example.com,20,\n,pat@example.com,20,\n\
@@ -307,7 +307,7 @@ fn repeated_rows_are_reported_by_line_and_each_answer_sends_a_row_once() {
 }
 
 #[test]
-fn conflicting_rows_are_sent_once_however_the_file_is_edited() {
+fn slow_conflicting_rows_are_sent_once_however_the_file_is_edited() {
     let importer = Importer::start();
     // Each upload has its orders, and the number of rows that are accepted, recognised and reported as differing.
     let cases = [

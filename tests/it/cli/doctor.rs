@@ -170,7 +170,7 @@ fn an_sqs_source_is_checked_without_receiving() {
 }
 
 #[test]
-fn history_is_checked_and_redis_memory_is_projected() {
+fn slow_history_is_checked_and_redis_memory_is_projected() {
     let (dir, redis, mut postgres) =
         (tempfile::tempdir().unwrap(), RedisServer::start_default(), PostgresServer::start());
     let (redis_url, postgres_url) = (redis.url(), postgres.url());

@@ -6,7 +6,7 @@ use super::run;
 use super::server_process::ServerProcess;
 
 #[test]
-fn a_topic_import_subscribes_only_the_ids_that_the_file_means() {
+fn slow_a_topic_import_subscribes_only_the_ids_that_the_file_means() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);

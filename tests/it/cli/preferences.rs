@@ -75,7 +75,7 @@ fn preferences_are_set_shown_linked_and_deleted() {
 }
 
 #[test]
-fn categories_and_workspaces_are_managed_from_the_command_line() {
+fn slow_categories_and_workspaces_are_managed_from_the_command_line() {
     let rows = "address,kind,category,only_brand\nann@example.com,unsubscribe,mentions,north\n";
     let app = LiveServer::start(tokio::runtime::Runtime::new().unwrap(), "", &[("rows.csv", rows)]);
     app.put("/v1/brands/north", &json!({"name": "North", "workspace": true}));

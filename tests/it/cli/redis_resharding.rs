@@ -10,7 +10,7 @@ use crate::kill::server::ServerDir;
 use crate::kill::sink::SmtpSink;
 
 #[test]
-fn starting_after_a_restore_waits_for_an_unavailable_shard() {
+fn slow_starting_after_a_restore_waits_for_an_unavailable_shard() {
     let (cluster, sink) = (Cluster::start(), SmtpSink::start());
     let store_config = format!(
         "[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\nprefix = \"belfry\"\nshards = 16\n",

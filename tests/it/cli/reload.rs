@@ -141,7 +141,7 @@ fn a_configured_templates_folder_must_exist() {
 }
 
 #[test]
-fn a_slow_template_does_not_block_other_requests() {
+fn slow_a_slow_template_does_not_block_other_requests() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     write_template(dir, "{% for x in range(9000) %}{% if a == b %}{% endif %}{% endfor %}x");

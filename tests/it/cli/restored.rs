@@ -55,7 +55,7 @@ fn create_store_with_overdue_deliveries(dir: &Path) {
 }
 
 #[test]
-fn held_deliveries_are_listed_cancelled_and_released() {
+fn slow_held_deliveries_are_listed_cancelled_and_released() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     create_store_with_overdue_deliveries(dir);
@@ -148,7 +148,7 @@ fn assert_unconfirmed_and_invalid_requests_change_nothing(dir: &Path) {
 }
 
 #[test]
-fn json_output_of_cancel_and_release_matches_the_api() {
+fn slow_json_output_of_cancel_and_release_matches_the_api() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     create_store_with_overdue_deliveries(dir);

@@ -202,7 +202,7 @@ fn an_ephemeral_node_logs_the_memory_store_despite_the_config() {
 }
 
 #[test]
-fn a_scheduler_only_node_requeues_the_delivery_of_a_killed_worker() {
+fn slow_a_scheduler_only_node_requeues_the_delivery_of_a_killed_worker() {
     let cluster = TestCluster::new();
     let api_node = cluster.start_node("api");
     let worker = cluster.start_node("worker");

@@ -14,7 +14,7 @@ fn stop(server: ServerProcess) -> String {
 }
 
 #[test]
-fn the_format_is_raised_unless_rollback_is_kept() {
+fn slow_the_format_is_raised_unless_rollback_is_kept() {
     for has_server in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path();

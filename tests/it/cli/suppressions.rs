@@ -197,7 +197,7 @@ fn skipped_rows_are_counted_and_not_suppressed() {
 
 /// An API rate limit only slows the import down.
 #[test]
-fn a_rate_limited_import_waits_and_retries() {
+fn slow_a_rate_limited_import_waits_and_retries() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let config = "[http.rate_limit]\nrate = 5\nper = \"1s\"\nburst = 5\n";

@@ -214,7 +214,7 @@ fn imported_recipients_are_merged_and_their_ids_work_in_every_command() {
 }
 
 #[test]
-fn a_broadcast_selects_by_a_condition_and_warns_of_placeholders_in_inline_content() {
+fn slow_a_broadcast_selects_by_a_condition_and_warns_of_placeholders_in_inline_content() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);

@@ -35,12 +35,12 @@ fn assert_client_tests_pass(language: &str) {
 }
 
 #[test]
-fn typescript_client_installs_from_git_and_passes_its_tests() {
+fn slow_typescript_client_installs_from_git_and_passes_its_tests() {
     assert_client_tests_pass("typescript");
 }
 
 #[test]
-fn python_client_installs_from_git_and_passes_its_tests() {
+fn slow_python_client_installs_from_git_and_passes_its_tests() {
     assert_client_tests_pass("python");
 }
 

@@ -75,7 +75,7 @@ fn settings_at(config: &Config, key: &str) -> Vec<EffectiveSetting> {
 }
 
 #[test]
-fn both_names_set_the_same_key_in_a_file_and_in_the_environment() {
+fn slow_both_names_set_the_same_key_in_a_file_and_in_the_environment() {
     let dir = ConfigDir::new();
     dir.write_file("key.p8", belfry_providers::web_push::vapid::generate().pem.expose_secret());
     dir.write_file("password", "secret");

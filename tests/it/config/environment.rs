@@ -179,7 +179,7 @@ fn take_file_keys(prefix: &str, table: &mut toml::Table, keys: &mut Vec<String>)
 }
 
 #[test]
-fn every_file_key_has_a_variable_with_the_same_effect() {
+fn slow_every_file_key_has_a_variable_with_the_same_effect() {
     let (mut examples, mut keys) = (uncommented_defaults(), Vec::new());
     take_file_keys("", &mut examples, &mut keys);
     assert!(keys.len() > 60, "{keys:?}");

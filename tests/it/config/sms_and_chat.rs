@@ -43,7 +43,7 @@ fn defaults_file_lists_every_key() {
 }
 
 #[test]
-fn invalid_settings_are_reported_under_their_key() {
+fn slow_invalid_settings_are_reported_under_their_key() {
     let dir = ConfigDir::new();
     let quoted_token_path = format!("'{}'", dir.write_file("token", "t0ken").display());
     let problem_keys = |lines: &str| {

@@ -92,7 +92,7 @@ fn find_refusal(config: &Config, form: &SettingForm, variants: &[Values], key: &
 }
 
 #[test]
-fn every_example_and_every_value_in_a_hint_is_accepted() {
+fn slow_every_example_and_every_value_in_a_hint_is_accepted() {
     let fixture = load_fixture();
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("belfry.toml");

@@ -329,7 +329,7 @@ fn invalid_smtp_settings_are_rejected_without_echoing_secrets() {
 }
 
 #[test]
-fn configuration_error_wording() {
+fn slow_configuration_error_wording() {
     let to_smtp_config =
         |(lines, _): &(&str, &str)| format!("[providers.m]\nkind = \"smtp\"\nfrom = \"a@b.c\"\n{lines}\n");
     let configs = INVALID_CONFIGS

@@ -24,7 +24,7 @@ fn run_browser_script(script: &str, store: &str) {
 }
 
 #[test]
-fn an_empty_folder_leads_to_a_tracked_email_without_a_terminal() {
+fn smoke_an_empty_folder_leads_to_a_tracked_email_without_a_terminal() {
     let mail_server = MailServer::start();
     stdout_of(
         browser_script("first-run", "sqlite")
@@ -155,7 +155,7 @@ fn nodes_share_one_dashboard_and_one_drill() {
 }
 
 #[test]
-fn the_dashboard_offers_exactly_the_hops_of_the_drill() {
+fn smoke_the_dashboard_offers_exactly_the_hops_of_the_drill() {
     assert_eq!(Vec::from_iter(Hop::ALL.iter().map(|hop| hop.name())), belfry_admin::drill::HOPS);
 }
 
@@ -166,7 +166,7 @@ fn an_identity_provider_controls_login_and_roles() {
 }
 
 #[test]
-fn oidc_errors_name_the_invalid_keys_or_the_missing_feature() {
+fn smoke_oidc_errors_name_the_invalid_keys_or_the_missing_feature() {
     let settings = [("ISSUER", "http://login.example.com"), ("CLIENT_ID", "belfry"), ("ROLES__BOSS", "[\"a\"]")];
     let env = settings.into_iter().map(|(key, value)| (format!("BELFRY__OIDC__{key}"), value.into())).collect();
     let problems = Config::load(&ConfigSources { file: None, env }).unwrap_err().problems;

@@ -79,7 +79,7 @@ fn each_destination_of_the_brand_is_called_once_and_no_url_is_stored_in_plain_te
 }
 
 #[test]
-fn a_waiting_delivery_follows_a_rotated_url_and_ends_with_a_deleted_one() {
+fn slow_a_waiting_delivery_follows_a_rotated_url_and_ends_with_a_deleted_one() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     on_both_stores(&config(&stub), |server| {

@@ -36,7 +36,7 @@ fn object_keys(value: &Value) -> Vec<&str> {
 }
 
 #[test]
-fn the_whole_drill_sends_one_copy_with_its_guards_and_shows_the_damage_without() {
+fn slow_the_whole_drill_sends_one_copy_with_its_guards_and_shows_the_damage_without() {
     let report = run_drill(&["--seed", "7"]);
     assert_one_copy_with_all_guards(&report);
     assert_damage_without_each_guard(&report);
@@ -115,7 +115,7 @@ fn assert_report_fields(report: &Value) {
 }
 
 #[test]
-fn a_single_hop_on_sqlite_needs_no_redis() {
+fn slow_a_single_hop_on_sqlite_needs_no_redis() {
     let report = run_drill(&["--store", "sqlite", "--hop", "worker", "--class", "record_then_send"]);
     assert_eq!(report["store"], "sqlite");
     assert!(rows(&report).len() >= 4, "{report}");

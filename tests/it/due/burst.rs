@@ -261,11 +261,11 @@ async fn run_schedule_burst(cluster: TestCluster) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn thousands_of_schedules_due_in_one_millisecond_in_sqlite() {
+async fn slow_thousands_of_schedules_due_in_one_millisecond_in_sqlite() {
     run_schedule_burst(TestCluster::with_sqlite()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn thousands_of_schedules_due_in_one_millisecond_in_redis() {
+async fn slow_thousands_of_schedules_due_in_one_millisecond_in_redis() {
     run_schedule_burst(TestCluster::with_redis().await).await;
 }

@@ -107,7 +107,7 @@ fn adding_another_provider_leaves_the_circuit_open() {
 }
 
 #[test]
-fn without_a_second_provider_emails_wait_for_the_quota() {
+fn slow_without_a_second_provider_emails_wait_for_the_quota() {
     let relays = RelayFixture::start(refusing_script(SmtpStage::Data, "550 5.4.5 Daily limit"), &["main"]);
     let ids = relays.send_receipt_emails(10);
     relays.wait_for_readiness_check("circuit");
@@ -184,7 +184,7 @@ fn a_streak_of_unrecognised_refusals_fails_over_and_leaves_dead_letters() {
 }
 
 #[test]
-fn circuit_trial_calls_during_a_refusal_streak_fail_no_more_emails() {
+fn slow_circuit_trial_calls_during_a_refusal_streak_fail_no_more_emails() {
     let relays = RelayFixture::start(refusing_script(SmtpStage::Data, UNRECOGNISED_REPLY), &["main"]);
     let ids = relays.send_receipt_emails(14);
     let has_failed_or_deferred = |delivery: &Value| delivery["state"] == "failed" || delivery["state"] == "deferred";

@@ -26,7 +26,7 @@ pub(crate) fn final_states(server: &LiveServer, id: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_seen_receipt_stops_the_escalation_without_cancelling_the_notification() {
+fn slow_a_seen_receipt_stops_the_escalation_without_cancelling_the_notification() {
     on_both_stores(CONFIG, |server| {
         let send = || server.call("POST", "/v1/notifications", Some("k"), Some(&alert_request("security", "t"))).1;
         let first_response = send();
@@ -45,7 +45,7 @@ fn a_seen_receipt_stops_the_escalation_without_cancelling_the_notification() {
 }
 
 #[test]
-fn escalates_after_the_delay_or_immediately_if_the_push_fails_or_has_no_device() {
+fn slow_escalates_after_the_delay_or_immediately_if_the_push_fails_or_has_no_device() {
     on_both_stores(CONFIG, |server| {
         let unseen_id = server.send("unseen", &alert_request("receipt", "t"));
         let failed_push_id = server.send("failed", &alert_request("security", "sim-permanent"));
@@ -65,7 +65,7 @@ fn escalates_after_the_delay_or_immediately_if_the_push_fails_or_has_no_device()
 
 /// A 503 defers only the push that got it. A 429 opens the circuit, so the later pushes get no attempt.
 #[test]
-fn an_urgent_workflow_and_an_escalation_send_their_sms_while_the_push_provider_is_down() {
+fn slow_an_urgent_workflow_and_an_escalation_send_their_sms_while_the_push_provider_is_down() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     let config = format!(

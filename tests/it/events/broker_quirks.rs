@@ -38,7 +38,7 @@ fn start_stuck_node(url: &str, store: &RedisServer) -> LiveServer {
 }
 
 #[test]
-fn an_event_still_being_processed_is_not_redelivered_to_another_reader() {
+fn slow_an_event_still_being_processed_is_not_redelivered_to_another_reader() {
     let broker_kinds = ["nats", "redis", "postgres"];
     for_each_concurrently(broker_kinds, |broker_kind| {
         let (broker, store) = (Broker::start(broker_kind, |port| port), RedisServer::start_default());
@@ -54,7 +54,7 @@ fn an_event_still_being_processed_is_not_redelivered_to_another_reader() {
 }
 
 #[test]
-fn an_amqp_channel_closed_by_the_broker_is_reopened() {
+fn slow_an_amqp_channel_closed_by_the_broker_is_reopened() {
     let (broker, store) = (Broker::start("amqp", |port| port), RedisServer::start_default());
     broker.run_script(
         "control",
@@ -79,7 +79,7 @@ fn an_amqp_channel_closed_by_the_broker_is_reopened() {
 }
 
 #[test]
-fn an_event_that_crashed_five_readers_is_a_dead_letter_and_blocks_nothing() {
+fn slow_an_event_that_crashed_five_readers_is_a_dead_letter_and_blocks_nothing() {
     let broker = Broker::start("nats", |port| port);
     let (runtime, mut crashing_connector) = (Runtime::new().unwrap(), source_connector(&broker.url(), "e"));
     crashing_connector.subscription.ack_wait = Duration::from_secs(1);
@@ -122,7 +122,7 @@ fn an_event_that_crashed_five_readers_is_a_dead_letter_and_blocks_nothing() {
 }
 
 #[test]
-fn the_limits_of_a_preexisting_consumer_are_reported() {
+fn slow_the_limits_of_a_preexisting_consumer_are_reported() {
     let broker = Broker::start("nats", |port| port);
     let config = json!({"durable_name": "belfry", "ack_policy": "explicit", "max_deliver": 5, "max_ack_pending": 1});
     broker.run_script(
@@ -137,7 +137,7 @@ fn the_limits_of_a_preexisting_consumer_are_reported() {
 }
 
 #[test]
-fn the_table_schema_is_checked_and_a_row_that_commits_late_is_not_skipped() {
+fn slow_the_table_schema_is_checked_and_a_row_that_commits_late_is_not_skipped() {
     let broker = Broker::start("postgres", |port| port);
     let run_sql = |statement: &str| broker.run_script("control", &[statement]);
     run_sql("ALTER TABLE e RENAME headers TO other");
@@ -154,7 +154,7 @@ fn the_table_schema_is_checked_and_a_row_that_commits_late_is_not_skipped() {
 }
 
 #[test]
-fn headers_that_the_nats_client_cannot_parse_block_nothing() {
+fn slow_headers_that_the_nats_client_cannot_parse_block_nothing() {
     let broker = Broker::start("nats", |port| port);
     let mut socket = std::net::TcpStream::connect(("127.0.0.1", broker.ports[0])).unwrap();
     socket.write_all(b"CONNECT {\"headers\":true}\r\n").unwrap();
@@ -186,7 +186,7 @@ fn headers_that_the_nats_client_cannot_parse_block_nothing() {
 }
 
 #[test]
-fn properties_that_the_amqp_client_cannot_parse_block_nothing() {
+fn slow_properties_that_the_amqp_client_cannot_parse_block_nothing() {
     const PUBLISH_SCRIPT: &str = r"
 import functools, pika, sys, time
 channel = pika.BlockingConnection(pika.URLParameters(sys.argv[1])).channel()

@@ -38,7 +38,7 @@ macro_rules! on_every_broker {
         }
 
         #[test]
-        fn events_are_each_sent_once_despite_duplicates_crashes_and_replay() {
+        fn slow_events_are_each_sent_once_despite_duplicates_crashes_and_replay() {
             super::run_chaos_test(stringify!($kind));
         }
     })+};

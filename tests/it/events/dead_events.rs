@@ -32,7 +32,7 @@ fn stored_events(server: &LiveServer) -> Vec<Value> {
 }
 
 #[test]
-fn headers_and_binary_bodies_are_redriven_after_key_rotation_restore_and_store_copy() {
+fn slow_headers_and_binary_bodies_are_redriven_after_key_rotation_restore_and_store_copy() {
     let broker = RedisServer::start_default();
     let body = [b"\0\0\0\0\xc8", ORDER.as_bytes()].concat();
     for id in [1, 2] {

@@ -43,7 +43,7 @@ fn run_cli(server: &LiveServer, args: &str) -> String {
 }
 
 #[test]
-fn a_preview_counts_the_opt_out_of_the_recipient_who_has_the_address() {
+fn slow_a_preview_counts_the_opt_out_of_the_recipient_who_has_the_address() {
     on_both_stores("", |server| {
         for name in ["ann", "bob"] {
             let mut request = email_request(&format!("{name}+sim-permanent"));
@@ -58,7 +58,7 @@ fn a_preview_counts_the_opt_out_of_the_recipient_who_has_the_address() {
 }
 
 #[test]
-fn a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
+fn slow_a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
     let broker = RedisServer::start_default();
     let class_and_cap_config = "[classes.receipt]\ncaps = ['one']\n[classes.security]\nresend_limit = 0\n\
         [caps.one]\nper = 'address'\nlimit = 1\nwindow = '1h'\nthen = 'suppress'\n";
@@ -99,7 +99,7 @@ fn a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
 }
 
 #[test]
-fn redrives_of_the_same_dead_letters_on_two_nodes_send_each_once() {
+fn slow_redrives_of_the_same_dead_letters_on_two_nodes_send_each_once() {
     let broker = RedisServer::start_default();
     let fixed_config = source_config(&broker.url(), "")
         + ROUTE
@@ -128,7 +128,7 @@ fn redrives_of_the_same_dead_letters_on_two_nodes_send_each_once() {
 }
 
 #[test]
-fn the_cli_sends_a_canary_and_the_rest_only_on_request() {
+fn slow_the_cli_sends_a_canary_and_the_rest_only_on_request() {
     let broker = RedisServer::start_default();
     let fixed_config = source_config(&broker.url(), "") + ROUTE;
     let server = start_node(&fixed_config.replace("/email", "/emial"));
@@ -156,7 +156,7 @@ fn the_cli_sends_a_canary_and_the_rest_only_on_request() {
 }
 
 #[test]
-fn an_event_without_a_time_cannot_be_redriven_once_its_dead_letter_outlives_the_window() {
+fn slow_an_event_without_a_time_cannot_be_redriven_once_its_dead_letter_outlives_the_window() {
     let broker = RedisServer::start_default();
     let short_window_config = "[classes.receipt]\nwindow = '2s'\nexpiry = '1s'\nlease = '1s'\nreceipt_window = '1s'\n\
         keep_content = '1s'\nretry = { base = '10ms', cap = '100ms' }\n";
@@ -190,7 +190,7 @@ fn an_event_for_a_missing_workflow_is_redriven_once_the_workflow_exists() {
 }
 
 #[test]
-fn expired_messages_are_sent_once_by_filter_however_often_that_is_asked() {
+fn slow_expired_messages_are_sent_once_by_filter_however_often_that_is_asked() {
     let config = |expiry: &str| {
         format!(
             "[classes.receipt]\nexpiry = '{expiry}'\nlease = '1s'\nretry = {{ base = '10ms', cap = '100ms' }}\n\

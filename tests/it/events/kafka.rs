@@ -17,7 +17,7 @@ use super::{
 use crate::server::LiveServer;
 
 #[test]
-fn offsets_are_committed_only_for_stored_events_and_rebalances_cause_no_duplicates() {
+fn slow_offsets_are_committed_only_for_stored_events_and_rebalances_cause_no_duplicates() {
     let (cluster, store) = (MockCluster::new(1).unwrap(), RedisServer::start_default());
     cluster.create_topic("e", 4, 1).unwrap();
     let url = format!("kafka://{}", cluster.bootstrap_servers());

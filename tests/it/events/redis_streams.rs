@@ -11,7 +11,7 @@ use super::{
 use crate::server::LiveServer;
 
 #[test]
-fn pending_entries_of_a_dead_consumer_are_taken_over_before_it_is_removed() {
+fn slow_pending_entries_of_a_dead_consumer_are_taken_over_before_it_is_removed() {
     let broker = RedisServer::start_default();
     publish(&broker.url(), (0..10).map(login_event));
     broker.query::<()>(&["XGROUP", "CREATE", "e", "belfry", "0"]);
@@ -27,7 +27,7 @@ fn pending_entries_of_a_dead_consumer_are_taken_over_before_it_is_removed() {
 }
 
 #[test]
-fn a_pause_survives_a_restart_and_entries_trimmed_unread_are_counted_once() {
+fn slow_a_pause_survives_a_restart_and_entries_trimmed_unread_are_counted_once() {
     let broker = RedisServer::start_default();
     let config = source_config(&broker.url(), "") + ROUTE;
     let mut server = LiveServer::start_persistent(Runtime::new().unwrap(), &config, &[]);
@@ -45,7 +45,7 @@ fn a_pause_survives_a_restart_and_entries_trimmed_unread_are_counted_once() {
 }
 
 #[test]
-fn nothing_is_acknowledged_while_the_store_is_full_and_no_more_than_a_batch_is_held() {
+fn slow_nothing_is_acknowledged_while_the_store_is_full_and_no_more_than_a_batch_is_held() {
     let (broker, store) = (RedisServer::start_default(), RedisServer::start_default());
     let server = LiveServer::start_with_store(
         Runtime::new().unwrap(),

@@ -53,7 +53,7 @@ fn an_event_is_deduplicated_across_encodings_and_route_changes() {
 }
 
 #[test]
-fn id_from_and_unique_deduplicate_an_event_republished_under_a_new_id() {
+fn slow_id_from_and_unique_deduplicate_an_event_republished_under_a_new_id() {
     for (source_keys, route_keys) in [("id_from = '/data/code'", ""), ("", "unique = 'login-{{ data.code }}'")] {
         let broker = RedisServer::start_default();
         let server = LiveServer::start(
@@ -68,7 +68,7 @@ fn id_from_and_unique_deduplicate_an_event_republished_under_a_new_id() {
 }
 
 #[test]
-fn an_invalid_event_becomes_one_dead_letter_and_does_not_block_the_stream() {
+fn slow_an_invalid_event_becomes_one_dead_letter_and_does_not_block_the_stream() {
     let broker = RedisServer::start_default();
     on_both_stores(&(source_config(&broker.url(), "readers = 1") + ROUTE), |server| {
         let invalid_cases = [

@@ -21,7 +21,7 @@ const VERIFY_SCRIPT: &str = "import sys, standardwebhooks\n\
     print(standardwebhooks.Webhook(sys.argv[1]).verify(sys.argv[2], headers)['type'])";
 
 #[test]
-fn unconfirmed_sink_events_survive_a_restart_and_do_not_block_others() {
+fn slow_unconfirmed_sink_events_survive_a_restart_and_do_not_block_others() {
     let redis_server = RedisServer::start_default();
     let store_configs = [None, Some(redis_store_config(&redis_server))];
     for_each_concurrently(store_configs, |store_config| {

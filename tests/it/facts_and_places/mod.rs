@@ -104,7 +104,7 @@ fn check_every_cell(store_config: Option<&str>) {
 }
 
 #[test]
-fn every_fact_holds_in_every_place() {
+fn slow_every_fact_holds_in_every_place() {
     let redis = RedisServer::start_default();
     let redis_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
     // Side by side, so that they wait for the same minute.

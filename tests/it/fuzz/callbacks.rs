@@ -55,7 +55,7 @@ fn bounce_emails_leak_no_personal_data() {
 }
 
 #[test]
-fn email_provider_events_leak_no_personal_data() {
+fn slow_email_provider_events_leak_no_personal_data() {
     fuzz_provider_events("ses", |message| Ok(events::parse_ses(message)));
     fuzz_provider_events("sendgrid", events::parse_sendgrid);
     fuzz_provider_events("postmark", events::parse_postmark);

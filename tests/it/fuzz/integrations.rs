@@ -21,7 +21,7 @@ fn check_no_line_injection(message: &InboundMessage) -> bool {
 }
 
 #[test]
-fn inbound_smtp_email_cannot_inject_lines() {
+fn slow_inbound_smtp_email_cannot_inject_lines() {
     let (recipients, rules) = (["ann@example.com".to_owned()], SmtpRules::default());
     fuzz("smtp_in", 3_000, move |raw_email| {
         mail::parse_email(raw_email, &recipients, &rules, "k".into())

@@ -110,7 +110,7 @@ fn a_stream_resumes_on_another_node_where_it_stopped() {
 }
 
 #[test]
-fn a_burst_to_one_recipient_through_two_nodes_loses_no_messages() {
+fn slow_a_burst_to_one_recipient_through_two_nodes_loses_no_messages() {
     on_two_nodes(&CONFIG.replace("origins", "max_messages = 300\norigins"), |node_a, node_b| {
         // A node usually sends the deliveries that it accepts, so both nodes must accept some for their inbox writes to
         // conflict.
@@ -133,7 +133,7 @@ fn a_burst_to_one_recipient_through_two_nodes_loses_no_messages() {
 }
 
 #[test]
-fn a_read_message_does_not_escalate() {
+fn slow_a_read_message_does_not_escalate() {
     on_both_stores(CONFIG, |server| {
         let to = json!({"recipient": "ann", "phone": "+46701234567"});
         let id =
@@ -216,7 +216,7 @@ fn streams_have_their_own_budget_which_no_tenant_can_use_up() {
 }
 
 #[test]
-fn the_inbox_bell_widget_works_in_chromium() {
+fn slow_the_inbox_bell_widget_works_in_chromium() {
     let server = LiveServer::start(Runtime::new().unwrap(), &CONFIG.replace("https://app.example.com", "*"), &[]);
     stdout_of(node(include_str!("bell.cjs")).args([&server.url(), crate::server::KEY]));
 }

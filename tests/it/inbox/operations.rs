@@ -108,7 +108,7 @@ fn messages_are_filtered_marked_snoozed_completed_deleted_and_evicted() {
 }
 
 #[test]
-fn a_sender_withdraws_by_any_id_or_key_that_it_has() {
+fn slow_a_sender_withdraws_by_any_id_or_key_that_it_has() {
     on_every_store(CONFIG, |server| {
         define_workflow(server, Vec::new(), "n");
         let trigger = json!({"to": {"recipients": ["ann", "bob"]}, "actor": "cy", "cancel_key": "comment-7"});
@@ -139,7 +139,7 @@ fn a_sender_withdraws_by_any_id_or_key_that_it_has() {
 }
 
 #[test]
-fn erasure_and_export_cover_both_formats() {
+fn slow_erasure_and_export_cover_both_formats() {
     for keep_rollback in [true, false] {
         let store = format!("store.sqlite.path = '{{dir}}/belfry.db'\nstore.keep_rollback = {keep_rollback}\n");
         let server = LiveServer::start_with_store(Runtime::new().unwrap(), &store, CONFIG);
@@ -216,7 +216,7 @@ fn a_tenant_that_has_moved_withdraws_here_and_is_sent_on_to_its_region() {
 }
 
 #[test]
-fn deliveries_wait_for_the_history_database_without_using_attempts() {
+fn slow_deliveries_wait_for_the_history_database_without_using_attempts() {
     let redis = RedisServer::start_default();
     let mut postgres = PostgresServer::start();
     let server = LiveServer::start_with_store(Runtime::new().unwrap(), &postgres_store(&redis, &postgres), CONFIG);

@@ -17,7 +17,7 @@ fn start_nodes(url: &str) -> [LiveServer; 2] {
 }
 
 #[test]
-fn changes_are_pushed_to_other_nodes_and_found_after_a_resubscribe() {
+fn slow_changes_are_pushed_to_other_nodes_and_found_after_a_resubscribe() {
     let redis = RedisServer::start_default();
     redis.query::<()>(&["ACL", "SETUSER", "default", "resetchannels", "&belfry:wake"]);
     let [reader, writer] = start_nodes(&redis.url());
@@ -35,7 +35,7 @@ fn changes_are_pushed_to_other_nodes_and_found_after_a_resubscribe() {
 }
 
 #[test]
-fn a_failover_that_loses_writes_resets_streams_and_hides_nothing_later() {
+fn slow_a_failover_that_loses_writes_resets_streams_and_hides_nothing_later() {
     let mut group = SentinelGroup::start(1, 1);
     let [reader, writer] = start_nodes(&group.url());
     writer.wait_until_terminal(&send_to_inbox(&writer, "a"));

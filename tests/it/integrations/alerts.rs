@@ -53,7 +53,7 @@ impl Drop for Alertmanager {
 }
 
 #[test]
-fn two_repeating_alertmanagers_cause_one_firing_and_one_resolved_email() {
+fn slow_two_repeating_alertmanagers_cause_one_firing_and_one_resolved_email() {
     let server = start_node(&format!("{OPS_TARGET_CONFIG}[integrations.alerts]\ndedup_window = '1h'"), &[]);
     let alertmanagers = ["one", "two"].map(|name| Alertmanager::start(&server, name));
     let mut alert = json!({"labels": {"alertname": "DiskFull", "host": "db1"}, "annotations": {"summary": "db1 is at 99 %"},

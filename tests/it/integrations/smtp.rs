@@ -91,7 +91,7 @@ fn an_email_is_deduplicated_per_recipient_across_split_retries() {
 }
 
 #[test]
-fn email_is_rejected_without_authentication_or_with_a_revoked_key() {
+fn slow_email_is_rejected_without_authentication_or_with_a_revoked_key() {
     let server = start_node(SMTP_CONFIG, &[]);
     let read_only_key = server.post("/v1/keys", "k", &json!({"can": ["read"]}));
     let mut client = SmtpClient::connect(server.smtp_address());

@@ -190,7 +190,7 @@ fn copy_dir(from: &Path, to: &Path) {
 }
 
 #[test]
-fn a_restored_sqlite_file_sends_nothing_twice_before_an_operator_decides() {
+fn smoke_a_restored_sqlite_file_sends_nothing_twice_before_an_operator_decides() {
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, NOTICE_CLASS_CONFIG);
     let (store, backup) = (server_dir.folder().join("store"), server_dir.folder().join("backup"));

@@ -36,7 +36,7 @@ fn get_delivery(client: &mut Client, id: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rejected_credentials_open_the_circuit_and_reloading_valid_ones_drains_the_queue() {
+async fn smoke_rejected_credentials_open_the_circuit_and_reloading_valid_ones_drains_the_queue() {
     const EMAIL_COUNT: usize = 12;
     let stub = SmtpStub::start(SmtpScript::default().with_login("shop", "right")).await;
     let server_dir = ServerDir::new(stub.address(), "");
@@ -86,7 +86,7 @@ fn create_key(server_dir: &ServerDir, tenant: &str) -> String {
 }
 
 #[test]
-fn a_small_tenant_does_not_wait_behind_a_large_backlog() {
+fn smoke_a_small_tenant_does_not_wait_behind_a_large_backlog() {
     const LARGE_BACKLOG: usize = 60;
     const SMALL_BACKLOG: usize = 5;
     let sink = SmtpSink::start();
@@ -132,7 +132,7 @@ fn a_small_tenant_does_not_wait_behind_a_large_backlog() {
 }
 
 #[test]
-fn an_older_version_that_comes_late_is_superseded_and_not_sent() {
+fn smoke_an_older_version_that_comes_late_is_superseded_and_not_sent() {
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, "");
     let server = server_dir.start();

@@ -26,7 +26,7 @@ fn empty_endpoint() -> NodeEndpoint {
 
 /// Calls still in flight when the grace period ends are recorded as unknown before the process exits.
 #[test]
-fn in_flight_calls_settle_as_unknown_when_the_grace_period_ends() {
+fn smoke_in_flight_calls_settle_as_unknown_when_the_grace_period_ends() {
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, SHORT_GRACE_CONFIG);
     let (endpoint, ledger) = (empty_endpoint(), AcceptLedger::default());
@@ -45,7 +45,7 @@ fn in_flight_calls_settle_as_unknown_when_the_grace_period_ends() {
 }
 
 #[test]
-fn a_second_sigterm_exits_at_once() {
+fn smoke_a_second_sigterm_exits_at_once() {
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, LONG_GRACE_CONFIG);
     let (endpoint, ledger) = (empty_endpoint(), AcceptLedger::default());
@@ -124,7 +124,7 @@ fn copy_to_cluster(server_dir: &ServerDir) {
 
 /// Neither a keep-alive connection nor a long poll delays the shutdown.
 #[test]
-fn open_connections_do_not_delay_the_shutdown() {
+fn smoke_open_connections_do_not_delay_the_shutdown() {
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, LONG_GRACE_CONFIG);
     let (endpoint, ledger) = (empty_endpoint(), AcceptLedger::default());

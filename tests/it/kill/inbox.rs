@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const MESSAGE_COUNT: usize = 100;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_interrupted_message_arrives_once_and_takes_one_slot_of_its_cap() {
+async fn smoke_every_interrupted_message_arrives_once_and_takes_one_slot_of_its_cap() {
     let stub = SmtpStub::start(SmtpScript::default()).await;
     let config = format!(
         "caps = ['all']\n[caps.all]\nper = 'recipient'\nlimit = {MESSAGE_COUNT}\nwindow = '1d'\non_limit = 'suppress'\n\

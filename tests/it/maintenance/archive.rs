@@ -43,7 +43,7 @@ pub(super) fn archived_records(folder: &Path) -> Vec<Value> {
 }
 
 #[test]
-fn records_are_purged_only_after_the_archive_becomes_writable() {
+fn slow_records_are_purged_only_after_the_archive_becomes_writable() {
     let redis = RedisServer::start_default();
     let store_configs = [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))];
     for_each_concurrently(store_configs, |store_config| {
@@ -102,7 +102,7 @@ fn two_nodes_archive_every_record_to_a_shared_folder() {
 }
 
 #[test]
-fn a_record_waits_until_the_event_stream_has_confirmed_it() {
+fn slow_a_record_waits_until_the_event_stream_has_confirmed_it() {
     let runtime = Runtime::new().unwrap();
     let stream_stub = HttpStub::start(&runtime);
     let config = format!(
@@ -187,7 +187,7 @@ fn invalid_archive_and_reconcile_settings_are_reported_with_their_keys() {
 }
 
 #[test]
-fn a_node_without_the_archive_keeps_expired_records_until_it_is_abandoned() {
+fn slow_a_node_without_the_archive_keeps_expired_records_until_it_is_abandoned() {
     let redis = RedisServer::start_default();
     let store_configs = [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))];
     for_each_concurrently(store_configs, |store_config| {

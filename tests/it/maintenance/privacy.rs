@@ -93,7 +93,7 @@ fn assert_export_has_only_annikas_data(server: &LiveServer, annika_ids: &[String
 }
 
 #[test]
-fn a_recipient_is_exported_and_erased_everywhere_and_duplicates_send_nothing() {
+fn slow_a_recipient_is_exported_and_erased_everywhere_and_duplicates_send_nothing() {
     on_both_stores(CONFIG, |server| {
         let annika_ids = seed_annika(server);
         let bob_id = send_and_wait(
@@ -150,7 +150,7 @@ fn a_recipient_is_exported_and_erased_everywhere_and_duplicates_send_nothing() {
 }
 
 #[test]
-fn an_erasure_resumes_after_a_restart_at_every_step() {
+fn slow_an_erasure_resumes_after_a_restart_at_every_step() {
     let mut server = LiveServer::start_persistent(Runtime::new().unwrap(), CONFIG, &[]);
     let annika_ids = seed_annika(&server);
     let run_erasure_step = |server: &LiveServer| server.post("/v1/erasures", "", &json!({"recipient": "annika"}));

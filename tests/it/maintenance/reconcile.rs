@@ -69,7 +69,7 @@ fn inject_email(relay: &MailServer, message_id: &str, finish_message: bool) -> S
 }
 
 #[test]
-fn exactly_the_injected_problems_are_found_in_a_real_postfix_log() {
+fn slow_exactly_the_injected_problems_are_found_in_a_real_postfix_log() {
     let (relay, runtime) = (MailServer::start(), Runtime::new().unwrap());
     let discarding_relay = runtime.block_on(SmtpStub::start(SmtpScript::default()));
     let mut server = LiveServer::start_persistent(runtime, &smtp_relay_config(&relay.url()), &[]);
@@ -214,7 +214,7 @@ fn an_event_log_is_compared_with_all_tenants_records_in_the_period_only() {
 }
 
 #[test]
-fn every_intent_has_one_final_state_and_is_listed_under_it() {
+fn slow_every_intent_has_one_final_state_and_is_listed_under_it() {
     let config = "[caps.one]\nper = 'scope'\nlimit = 1\nwindow = '1h'\nthen = 'suppress'\n[classes.receipt]\ncaps = ['one']\n\
                   [classes.transactional]\nexpiry = '1s'\n";
     on_both_stores(&format!("{OUTBOX_CONFIG}{config}"), |server| {
@@ -257,7 +257,7 @@ fn every_intent_has_one_final_state_and_is_listed_under_it() {
 }
 
 #[test]
-fn two_nodes_reconcile_each_scheduled_period_once() {
+fn slow_two_nodes_reconcile_each_scheduled_period_once() {
     let folder = tempfile::tempdir().unwrap();
     let log_path = folder.path().join("events");
     fs::write(&log_path, "").unwrap();

@@ -29,7 +29,7 @@ fn certificate_until(last_day: u8) -> (String, String) {
 }
 
 #[test]
-fn the_port_serves_a_renewed_certificate_once_its_key_has_arrived_too() {
+fn slow_the_port_serves_a_renewed_certificate_once_its_key_has_arrived_too() {
     let (old_certificate, old_key) = certificate_until(30);
     let (new_certificate, new_key) = certificate_until(31);
     let config = format!("{SMTP_CONFIG}certificate_file = '{{dir}}/cert'\nkey_file = '{{dir}}/key'");

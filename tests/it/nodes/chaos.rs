@@ -253,7 +253,7 @@ impl ChaosPlan {
     }
 }
 
-pub fn random_node_kills_lose_nothing_and_cause_no_unexplained_duplicate() -> Option<ReportRow> {
+pub fn smoke_random_node_kills_lose_nothing_and_cause_no_unexplained_duplicate() -> Option<ReportRow> {
     let plan = ChaosPlan {
         name: "kills",
         seed: 1,
@@ -268,7 +268,7 @@ pub fn random_node_kills_lose_nothing_and_cause_no_unexplained_duplicate() -> Op
     plan.run()
 }
 
-pub fn random_kills_on_sqlite_lose_nothing_and_cause_no_unexplained_duplicate() -> Option<ReportRow> {
+pub fn smoke_random_kills_on_sqlite_lose_nothing_and_cause_no_unexplained_duplicate() -> Option<ReportRow> {
     let plan = ChaosPlan {
         name: "kills on SQLite",
         seed: 7,

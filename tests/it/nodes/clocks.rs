@@ -71,7 +71,7 @@ fn schedule_for_later(fleet: &Fleet) -> String {
     response.json()["id"].as_str().unwrap().to_owned()
 }
 
-pub fn a_store_clock_stepping_forward_sends_nothing_early_and_expires_no_lease() -> ReportRow {
+pub fn smoke_a_store_clock_stepping_forward_sends_nothing_early_and_expires_no_lease() -> ReportRow {
     run_with_clock_step(HOUR_SECS)
 }
 
@@ -111,7 +111,7 @@ impl SkewedClocks {
 const HOUR_MS: i64 = HOUR_SECS * 1_000;
 
 #[tokio::test]
-async fn due_times_follow_the_node_clock_that_set_them() {
+async fn smoke_due_times_follow_the_node_clock_that_set_them() {
     for offset_ms in [-HOUR_MS, HOUR_MS] {
         let (skewed_clocks, _redis) = SkewedClocks::with_offset(offset_ms);
         let harness = &skewed_clocks.harness;

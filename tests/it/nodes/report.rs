@@ -91,7 +91,7 @@ fn matches_apart_from_size(line: &str, documented_line: &str) -> bool {
 }
 
 #[test]
-fn a_smaller_run_must_have_the_same_faults_and_results() {
+fn smoke_a_smaller_run_must_have_the_same_faults_and_results() {
     let documented_line = "| title | 9 × kill; 2 × flush | 900 | 0 | 0 |";
     assert!(matches_apart_from_size("| title | 2 × kill; flush | 90 | 0 | 0 |", documented_line));
     assert!(!matches_apart_from_size("| title | 2 × kill | 90 | 0 | 0 |", documented_line));
@@ -99,7 +99,7 @@ fn a_smaller_run_must_have_the_same_faults_and_results() {
 }
 
 #[test]
-fn the_document_has_exactly_one_row_per_scenario() {
+fn smoke_the_document_has_exactly_one_row_per_scenario() {
     let documented_page = guarantees::second_half(|half| render_page(&parse_rows(half)));
     let documented_rows = parse_rows(&documented_page);
     assert_eq!(documented_page, render_page(&documented_rows), "rows are out of order, or a row has no scenario");
@@ -109,7 +109,7 @@ fn the_document_has_exactly_one_row_per_scenario() {
 }
 
 #[test]
-fn titles_are_unique() {
+fn smoke_titles_are_unique() {
     let unique_titles: std::collections::BTreeSet<_> = TITLES.iter().collect();
     assert_eq!(unique_titles.len(), TITLES.len());
 }

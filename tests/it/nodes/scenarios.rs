@@ -28,9 +28,9 @@ macro_rules! scenarios {
 }
 
 scenarios! {
-    chaos::random_node_kills_lose_nothing_and_cause_no_unexplained_duplicate =>
+    chaos::smoke_random_node_kills_lose_nothing_and_cause_no_unexplained_duplicate =>
         "nodes are killed",
-    chaos::random_kills_on_sqlite_lose_nothing_and_cause_no_unexplained_duplicate =>
+    chaos::smoke_random_kills_on_sqlite_lose_nothing_and_cause_no_unexplained_duplicate =>
         "SQLite: killed",
     chaos::random_node_kills_and_store_failures_lose_nothing_and_cause_no_unexplained_duplicate =>
         "nodes are killed and Redis has faults",
@@ -40,7 +40,7 @@ scenarios! {
         "a node is suspended just before its calls" and on sqlite "SQLite: suspended just before its calls",
     suspended::a_node_suspended_during_its_calls_causes_no_unrecorded_duplicate =>
         "a node is suspended during its calls" and on sqlite "SQLite: suspended during its calls",
-    takeover::a_dead_nodes_claims_are_taken_over =>
+    takeover::smoke_a_dead_nodes_claims_are_taken_over =>
         "a node is killed and not restarted" and on sqlite "SQLite: killed just before its calls",
     repeated_kills::nodes_killed_during_sends_free_their_concurrency_slots =>
         "nodes are killed during calls" and on sqlite "SQLite: killed during calls",
@@ -56,7 +56,7 @@ scenarios! {
         "`timeout 1`: the server closes idle connections",
     redis_failures::a_full_redis_causes_refusals_but_loses_nothing_acknowledged =>
         "the server is temporarily out of memory",
-    clocks::a_store_clock_stepping_forward_sends_nothing_early_and_expires_no_lease =>
+    clocks::smoke_a_store_clock_stepping_forward_sends_nothing_early_and_expires_no_lease =>
         "the server's clock jumps forward",
     clocks::a_store_clock_stepping_back_delays_nothing =>
         "the server's clock jumps back",

@@ -19,7 +19,7 @@ const TWO_LEASES: Duration = Duration::from_secs(2);
 
 /// On Redis, the killed node is not restarted, and the survivor reclaims its deliveries within two lease periods. On
 /// SQLite, the restarted node reclaims them.
-pub fn a_dead_nodes_claims_are_taken_over(topology: Topology) -> ReportRow {
+pub fn smoke_a_dead_nodes_claims_are_taken_over(topology: Topology) -> ReportRow {
     let backend = Backend::start(topology);
     let sink = SmtpSink::start();
     let ledger = AcceptLedger::default();

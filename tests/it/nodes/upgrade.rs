@@ -139,7 +139,7 @@ fn sqlite_upgrade_keeps_queued_deliveries_and_rollback_requires_the_same_schema_
 }
 
 #[test]
-fn a_sqlite_file_with_a_newer_schema_version_is_refused_and_unchanged() {
+fn smoke_a_sqlite_file_with_a_newer_schema_version_is_refused_and_unchanged() {
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, "");
     stop_gracefully(server_dir.start());

@@ -59,7 +59,7 @@ fn create_unknown_delivery(server: &LiveServer) -> String {
 }
 
 #[test]
-fn three_nodes_alert_once_when_a_mail_server_fails_and_once_when_it_recovers() {
+fn slow_three_nodes_alert_once_when_a_mail_server_fails_and_once_when_it_recovers() {
     let (runtime, redis) = (Runtime::new().unwrap(), RedisServer::start_default());
     let stub = HttpStub::start(&runtime);
     let config = |url: &str| {
@@ -91,7 +91,7 @@ fn three_nodes_alert_once_when_a_mail_server_fails_and_once_when_it_recovers() {
 }
 
 #[test]
-fn one_of_three_nodes_alerts_during_a_store_outage_and_again_on_recovery() {
+fn slow_one_of_three_nodes_alerts_during_a_store_outage_and_again_on_recovery() {
     let (runtime, redis) = (Runtime::new().unwrap(), RedisServer::start_default());
     let stub = HttpStub::start(&runtime);
     // Nodes are ranked to decide which one alerts. `after = '2s'` keeps a check that fails before a node is ranked from
@@ -111,7 +111,7 @@ fn one_of_three_nodes_alerts_during_a_store_outage_and_again_on_recovery() {
 }
 
 #[test]
-fn old_unknown_outcome_alerts_by_chat_and_email_while_paused_and_not_again_after_a_restart() {
+fn slow_old_unknown_outcome_alerts_by_chat_and_email_while_paused_and_not_again_after_a_restart() {
     let runtime = Runtime::new().unwrap();
     let (chat_stub, relay) = (HttpStub::start(&runtime), runtime.block_on(SmtpStub::start(SmtpScript::default())));
     let mut server =
@@ -168,7 +168,7 @@ fn pending_stream_entries_that_were_trimmed_before_the_node_started_raise_an_ale
 }
 
 #[test]
-fn a_stopped_postgres_raises_an_alert_until_it_is_back() {
+fn slow_a_stopped_postgres_raises_an_alert_until_it_is_back() {
     let runtime = Runtime::new().unwrap();
     let pager = HttpStub::start(&runtime);
     let redis = RedisServer::start_default();

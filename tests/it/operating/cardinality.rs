@@ -70,7 +70,7 @@ fn http_series(server: &Server) -> BTreeSet<String> {
 }
 
 #[test]
-fn requests_with_unique_strings_add_no_series_and_no_memory() {
+fn slow_requests_with_unique_strings_add_no_series_and_no_memory() {
     let rounds =
         std::env::var("BELFRY_TEST_REQUESTS").map_or(10_000, |text| text.parse().unwrap()) / REQUESTS_PER_ROUND;
     let server_dir = ServerDir::new(([127, 0, 0, 1], 1).into(), "[log]\nlevel = 'error'\n");

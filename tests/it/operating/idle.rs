@@ -52,7 +52,7 @@ fn count_calls_per_minute(redis: &RedisServer, postgres: &PostgresServer) -> Sto
 }
 
 #[test]
-fn an_idle_node_with_history_makes_few_store_calls() {
+fn slow_an_idle_node_with_history_makes_few_store_calls() {
     let redis = RedisServer::start_default();
     let postgres = PostgresServer::start_with("shared_preload_libraries = 'pg_stat_statements'", &[]);
     postgres.sql("CREATE EXTENSION pg_stat_statements");
@@ -83,7 +83,7 @@ fn an_idle_node_with_history_makes_few_store_calls() {
 }
 
 #[test]
-fn without_wake_ups_a_node_finds_the_work_pauses_and_settings_that_another_has_stored() {
+fn slow_without_wake_ups_a_node_finds_the_work_pauses_and_settings_that_another_has_stored() {
     let redis = RedisServer::start_default();
     let [mut api, worker] = start_nodes(&redis, "");
     api.restart_with_roles("", "api");

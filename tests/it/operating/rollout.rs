@@ -52,7 +52,7 @@ fn both_nodes_name_the_sections_that_differ_and_ignore_secrets_and_paths() {
 }
 
 #[test]
-fn runs_and_broadcasts_wait_for_the_configuration_to_reach_the_worker() {
+fn slow_runs_and_broadcasts_wait_for_the_configuration_to_reach_the_worker() {
     on_two_nodes("", |mut api, worker| {
         api.restart_with_roles("", "api");
         roll_out(&api, "a password");

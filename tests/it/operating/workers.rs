@@ -45,7 +45,7 @@ fn wait_for_metric(server: &LiveServer, line: &str) {
 }
 
 #[test]
-fn every_worker_is_restarted_after_a_panic_and_the_node_keeps_working() {
+fn slow_every_worker_is_restarted_after_a_panic_and_the_node_keeps_working() {
     let redis = RedisServer::start_default();
     let postgres = PostgresServer::start();
     let [server] = start_nodes(&redis, &config_with_every_worker(&redis, &postgres));
@@ -101,7 +101,7 @@ fn send_through_each_worker(server: &LiveServer, redis: &RedisServer) -> [&'stat
 }
 
 #[test]
-fn a_worker_that_keeps_panicking_raises_an_alert_and_sets_its_gauge() {
+fn slow_a_worker_that_keeps_panicking_raises_an_alert_and_sets_its_gauge() {
     let runtime = Runtime::new().unwrap();
     let redis = RedisServer::start_default();
     let stub = HttpStub::start(&runtime);

@@ -121,7 +121,7 @@ fn concurrent_checks_on_two_nodes_get_no_extra_tries_or_uses() {
 }
 
 #[test]
-fn a_code_falls_back_only_after_a_definite_failure_and_is_never_redriven() {
+fn slow_a_code_falls_back_only_after_a_definite_failure_and_is_never_redriven() {
     on_both_stores("", |server| {
         let request_with_phone = |email| {
             let mut body = code_request(email);
@@ -144,7 +144,7 @@ fn a_code_falls_back_only_after_a_definite_failure_and_is_never_redriven() {
 }
 
 #[test]
-fn a_code_appears_in_no_file_or_response_and_expires_unsent() {
+fn slow_a_code_appears_in_no_file_or_response_and_expires_unsent() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     let config = format!(

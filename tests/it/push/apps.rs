@@ -278,7 +278,7 @@ fn one_persons_invented_tokens_do_not_open_the_circuit() {
 }
 
 #[test]
-fn the_service_worker_reports_views_and_taps_from_another_origin() {
+fn slow_the_service_worker_reports_views_and_taps_from_another_origin() {
     let server = LiveServer::start(Runtime::new().unwrap(), "[http]\ncors_origins = ['*']\n", &[]);
     stdout_of(node(include_str!("service-worker.cjs")).args([&server.url(), KEY]));
 }

@@ -103,7 +103,7 @@ fn the_requests_match_those_of_the_expo_sdk() {
 }
 
 #[test]
-fn a_receipt_is_polled_until_it_is_ready_and_marks_the_token_dead() {
+fn slow_a_receipt_is_polled_until_it_is_ready_and_marks_the_token_dead() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     on_both_stores(&config(&stub), |server| {
@@ -135,7 +135,7 @@ fn a_receipt_is_polled_after_a_restart_and_lists_a_token_from_the_request_as_dea
 }
 
 #[test]
-fn a_temporary_error_is_resent_and_a_device_that_registered_again_stays_live() {
+fn slow_a_temporary_error_is_resent_and_a_device_that_registered_again_stays_live() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     let server = LiveServer::start(runtime, &config(&stub), &[]);

@@ -146,7 +146,7 @@ fn duplicates_from_an_earlier_release_are_removed_after_the_start() {
 }
 
 #[test]
-fn a_newer_version_on_a_device_or_in_the_inbox_stops_only_fallbacks() {
+fn slow_a_newer_version_on_a_device_or_in_the_inbox_stops_only_fallbacks() {
     let config =
         "[classes.receipt.escalation]\nfirst = 'push'\nthen = [{ after = '1s', unless = 'seen', channel = 'sms' }]";
     on_both_stores(config, |server| {

@@ -50,7 +50,7 @@ fn templated(push_type: &str) -> Value {
 }
 
 #[test]
-fn a_push_goes_to_its_own_tokens_or_else_to_those_without_a_type() {
+fn slow_a_push_goes_to_its_own_tokens_or_else_to_those_without_a_type() {
     on_both_stores("", |server| {
         register(server, "phone", 1, json!({}));
         register(server, "phone:voip", 2, json!({"push_type": "voip"}));
@@ -174,7 +174,7 @@ fn an_app_registers_its_own_typed_tokens_and_a_logout_removes_those_of_the_phone
 }
 
 #[test]
-fn an_import_sets_the_type_and_a_later_one_without_it_keeps_it() {
+fn slow_an_import_sets_the_type_and_a_later_one_without_it_keeps_it() {
     on_both_stores("", |server| {
         for (key, push_type, expected) in
             [("a", None, None), ("b", Some("voip"), Some("voip")), ("c", None, Some("voip"))]

@@ -9,7 +9,7 @@ use super::fixture::{PushFixture, hex_token};
 use crate::refusal_streak::StreakCheck;
 
 #[test]
-fn an_unknown_apns_reason_becomes_an_account_error() {
+fn slow_an_unknown_apns_reason_becomes_an_account_error() {
     let fixture = PushFixture::new();
     let send_refused = |index: u8, refused_call_count: usize| {
         let recipient = format!("user{index}");
@@ -22,7 +22,7 @@ fn an_unknown_apns_reason_becomes_an_account_error() {
 }
 
 #[test]
-fn an_unknown_or_unexplained_fcm_error_becomes_an_account_error() {
+fn slow_an_unknown_or_unexplained_fcm_error_becomes_an_account_error() {
     for (status, normal_outcome) in [("FAILED_PRECONDITION", ("parked", 2)), ("INVALID_ARGUMENT", ("failed", 1))] {
         let fixture = PushFixture::new();
         let send_refused = |index: u8, refused_call_count: usize| {
@@ -37,7 +37,7 @@ fn an_unknown_or_unexplained_fcm_error_becomes_an_account_error() {
 }
 
 #[test]
-fn unexplained_refusals_by_an_unknown_push_service_hold_messages_and_alert_nobody() {
+fn slow_unexplained_refusals_by_an_unknown_push_service_hold_messages_and_alert_nobody() {
     let fixture = PushFixture::new();
     let vapid_key = fixture.vapid_public_key();
     let send_refused = |index: u8, _refused_call_count: usize| {

@@ -99,7 +99,7 @@ fn an_unresponsive_service_uses_at_most_its_share_of_the_calls() {
 }
 
 #[test]
-fn a_service_that_never_answers_opens_its_own_circuit_and_no_other() {
+fn slow_a_service_that_never_answers_opens_its_own_circuit_and_no_other() {
     let fixture = ServicesFixture::new("500ms");
     // With two calls at a time, the fifth consecutive timeout occurs before any other call is answered.
     let ids: Vec<String> = (0..6)

@@ -13,7 +13,7 @@ use super::{
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 #[test]
-fn receipts_and_receipt_window_expiry_apply_to_records_moved_to_history() {
+fn slow_receipts_and_receipt_window_expiry_apply_to_records_moved_to_history() {
     let mut postgres = PostgresServer::start();
     let store_config = format!(
         "store.sqlite.path = '{{dir}}/belfry.db'\nhistory.url = '{}'\nhistory.move_after = '0s'\n",

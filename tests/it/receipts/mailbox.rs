@@ -32,7 +32,7 @@ fn wait_for_unavailable_gauge(server: &LiveServer, expected: u8) {
 }
 
 #[test]
-fn a_real_bounce_is_read_once_from_a_real_mailbox_that_was_unavailable_at_first() {
+fn slow_a_real_bounce_is_read_once_from_a_real_mailbox_that_was_unavailable_at_first() {
     let mail_server = MailServer::start();
     let ((imaps_address, certificate), imap_address) =
         (mail_server.imaps_address_and_certificate(), mail_server.imap_address());

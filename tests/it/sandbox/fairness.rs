@@ -11,7 +11,7 @@ fn save_workflow(tenant: &Tenant, condition: &str) {
 }
 
 #[test]
-fn another_tenants_workflow_overtakes_a_run_whose_template_does_not_finish() {
+fn slow_another_tenants_workflow_overtakes_a_run_whose_template_does_not_finish() {
     let node = Node::start("60s");
     let slow = node.tenant("slow");
     // The trigger is checked for a sample recipient, who has no time zone.
@@ -33,7 +33,7 @@ fn another_tenants_workflow_overtakes_a_run_whose_template_does_not_finish() {
 }
 
 #[test]
-fn a_stored_login_code_is_sent_while_other_tenants_occupy_every_shared_child() {
+fn slow_a_stored_login_code_is_sent_while_other_tenants_occupy_every_shared_child() {
     let node = Node::start("60s");
     let other = node.operator();
     other.publish("login_code", "Your own code is {{ code }}");

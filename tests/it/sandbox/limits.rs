@@ -18,7 +18,7 @@ fn mjml(head: &str, column: &str) -> String {
 }
 
 #[test]
-fn templates_that_need_too_much_memory_are_refused_and_the_server_stays_small() {
+fn slow_templates_that_need_too_much_memory_are_refused_and_the_server_stays_small() {
     let node = Node::start("60s");
     let tenant = node.operator();
     tenant.publish("note", "Still here");
@@ -78,7 +78,7 @@ fn a_costly_condition_refuses_the_trigger_or_fails_the_run() {
 }
 
 #[test]
-fn a_message_that_exceeds_the_limit_after_accept_is_a_dead_letter_without_an_attempt() {
+fn slow_a_message_that_exceeds_the_limit_after_accept_is_a_dead_letter_without_an_attempt() {
     let node = Node::start("60s");
     let tenant = node.operator();
     tenant.publish("slow", &SLOW_TEXT.replace("10000", "50"));
@@ -122,7 +122,7 @@ fn workbooks_are_read_in_a_child_and_shared_text_counts_against_their_size() {
 }
 
 #[test]
-fn complex_inline_html_is_converted_to_text_in_a_child() {
+fn slow_complex_inline_html_is_converted_to_text_in_a_child() {
     let node = Node::start("60s");
     let tenant = node.operator();
     let request = |html: String| json!({"class": "transactional", "to": {"email": "ann@example.com"}, "content": {"subject": "Hello", "html": html}});

@@ -30,7 +30,7 @@ fn run_cli(server: &LiveServer, args: &str) -> String {
 }
 
 #[test]
-fn a_stored_target_is_told_of_expired_messages_and_of_a_store_outage() {
+fn slow_a_stored_target_is_told_of_expired_messages_and_of_a_store_outage() {
     let redis = RedisServer::start_default();
     let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
     let config = "[alerts]\ninterval = '100ms'\nafter = '2s'\n";
@@ -56,7 +56,7 @@ fn a_stored_target_is_told_of_expired_messages_and_of_a_store_outage() {
 }
 
 #[test]
-fn a_target_is_validated_hides_its_url_and_keeps_its_provider() {
+fn slow_a_target_is_validated_hides_its_url_and_keeps_its_provider() {
     const CHAT_URL: &str = "https://hooks.slack.com/services/T1/B1/s3cret";
     let server = start("");
     server.put("/v1/settings/providers/chats", &json!({"kind": "chat"}));

@@ -37,7 +37,7 @@ fn origins_a_web_push_key_and_a_senders_status_are_available_from_the_command_li
 }
 
 #[test]
-fn a_provider_is_set_checked_tested_and_exported_from_the_command_line() {
+fn slow_a_provider_is_set_checked_tested_and_exported_from_the_command_line() {
     let runtime = Runtime::new().unwrap();
     let stub = runtime.block_on(SmtpStub::start(SmtpScript::default().with_login("shop", PASSWORD)));
     let dir = tempfile::tempdir().unwrap();

@@ -156,7 +156,7 @@ fn a_node_with_a_real_provider_warns_until_the_fallback_is_turned_off() {
 }
 
 #[test]
-fn a_digest_whose_provider_has_gone_waits_for_the_next_one() {
+fn slow_a_digest_whose_provider_has_gone_waits_for_the_next_one() {
     let config = "[outbox]\nfallback = false\n[classes.news]\nguarantee = 'at_least_once'\ndigest_window = '1s'\n";
     let provider = "[channels.email]\nproviders = ['mail']\n";
     let config = format!("{config}[providers.mail]\nkind = 'outbox'\n");

@@ -73,7 +73,7 @@ fn restart_empty(redis: &mut RedisServer) {
 }
 
 #[test]
-fn a_running_node_keeps_its_provider_and_a_restarted_one_refuses_live_mail() {
+fn slow_a_running_node_keeps_its_provider_and_a_restarted_one_refuses_live_mail() {
     let runtime = Runtime::new().unwrap();
     let stub = runtime.block_on(SmtpStub::start(SmtpScript::default().with_login("shop", PASSWORD)));
     let assert_sent = |node: &Node, key: &str, count: usize| {

@@ -17,7 +17,7 @@ use super::{MAIN, PASSWORD, email, outcome, smtp_provider, start_mail_server};
 use crate::server::on_two_nodes;
 
 #[test]
-fn changes_under_load_lose_and_double_nothing() {
+fn slow_changes_under_load_lose_and_double_nothing() {
     on_two_nodes("", |first, second| {
         let stubs = [(); 2].map(|()| start_mail_server(&first, PASSWORD));
         first.put(MAIN, &smtp_provider(&stubs[0], PASSWORD));
@@ -44,7 +44,7 @@ fn changes_under_load_lose_and_double_nothing() {
 }
 
 #[test]
-fn concurrent_changes_on_two_nodes_are_all_kept() {
+fn slow_concurrent_changes_on_two_nodes_are_all_kept() {
     on_two_nodes("", |first, second| {
         let path = |node: usize, number: usize| format!("/v1/settings/environments/e{node}_{number}");
         std::thread::scope(|scope| {

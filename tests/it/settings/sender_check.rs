@@ -114,7 +114,7 @@ fn statuses(check: &Value) -> Vec<&str> {
 }
 
 #[test]
-fn a_senders_records_are_missing_different_found_or_cannot_be_checked() {
+fn slow_a_senders_records_are_missing_different_found_or_cannot_be_checked() {
     let dns = DnsMock::start();
     let server = start(&format!("[settings]\ndns_servers = ['{}']\n", dns.address));
     let stub = start_mail_server(&server, PASSWORD);

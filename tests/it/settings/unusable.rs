@@ -13,7 +13,7 @@ fn wait_until_held(server: &LiveServer, id: &str) {
 }
 
 #[test]
-fn a_file_that_breaks_an_entry_is_not_reloaded_and_at_startup_holds_only_its_messages() {
+fn slow_a_file_that_breaks_an_entry_is_not_reloaded_and_at_startup_holds_only_its_messages() {
     let mut server = start(CAP);
     server.put("/v1/settings/classes/transactional", &json!({"caps": ["few"]}));
     let error = server.try_reload("").unwrap_err().to_string();
@@ -36,7 +36,7 @@ fn a_file_that_breaks_an_entry_is_not_reloaded_and_at_startup_holds_only_its_mes
 }
 
 #[test]
-fn messages_for_a_provider_from_a_newer_version_are_accepted_and_wait() {
+fn slow_messages_for_a_provider_from_a_newer_version_are_accepted_and_wait() {
     let server = start("");
     let stub = start_mail_server(&server, PASSWORD);
     server.put(MAIN, &smtp_provider(&stub, PASSWORD));

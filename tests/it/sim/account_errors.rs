@@ -80,7 +80,7 @@ fn an_exhausted_quota_fails_no_email() {
 }
 
 #[test]
-fn a_refused_sender_fails_no_email() {
+fn slow_a_refused_sender_fails_no_email() {
     assert_emails_wait(
         &throttled(ThrottleScope::Sender, ReasonCode::SenderRefused),
         CircuitOpenReason::SenderRefused,

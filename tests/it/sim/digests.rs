@@ -167,7 +167,7 @@ fn no_item_is_lost_or_sent_twice_despite_crashes_and_lost_replies() {
 /// Crashes at every poll of a fault-free run. This covers each step: marking the items, accepting the digest, ending
 /// the items and removing them from their slot.
 #[test]
-fn a_crash_at_any_poll_neither_loses_nor_duplicates_an_item() {
+fn slow_a_crash_at_any_poll_neither_loses_nor_duplicates_an_item() {
     let build_intents = || {
         let mut rng = SplitMix64(11);
         random_intents(&mut rng, 3, 900)

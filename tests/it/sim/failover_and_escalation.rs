@@ -33,7 +33,7 @@ fn run_and_check(
 }
 
 #[test]
-fn failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() {
+fn slow_failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() {
     let rules = AdmissionRules { failover_after_unknown: true, ..AdmissionRules::default() };
     let mut causes = BTreeSet::new();
     let expected_causes = [FailoverCause::NotAccepted, FailoverCause::AfterUnknown, FailoverCause::CircuitOpen].into();
@@ -62,7 +62,7 @@ fn failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() {
 }
 
 #[test]
-fn escalation_happens_exactly_when_the_first_channel_fails_or_is_late() {
+fn slow_escalation_happens_exactly_when_the_first_channel_fails_or_is_late() {
     let escalation_delay = Duration::from_secs(8);
     let later_steps = vec![EscalationStep {
         delay: escalation_delay,

@@ -266,7 +266,7 @@ pub(super) fn broadcast_mismatches(run: &SimRun) -> Vec<String> {
 }
 
 #[test]
-fn every_row_is_sent_once_despite_crashes_and_lost_replies() {
+fn slow_every_row_is_sent_once_despite_crashes_and_lost_replies() {
     for seed in 0..sized(30, 100) {
         let mut rng = SplitMix64(seed ^ 0xb40adca5);
         let nodes = 1 + usize::try_from(rng.below(3)).unwrap();
@@ -286,7 +286,7 @@ fn every_row_is_sent_once_despite_crashes_and_lost_replies() {
 
 /// The only node crashes and restarts at each poll of an otherwise fault-free run.
 #[test]
-fn a_fan_out_interrupted_at_any_poll_sends_no_duplicates() {
+fn slow_a_fan_out_interrupted_at_any_poll_sends_no_duplicates() {
     let (run, violations) = run_and_check(plan(5, 1), "marketing", BroadcastPlan::default());
     assert_eq!(violations, Vec::<String>::new());
     let counts = load_broadcast(&run).counts;
@@ -385,7 +385,7 @@ fn lost_rows_stop_the_fan_out() {
 
 /// Aborts the broadcast before, during and after its first fan-out step.
 #[test]
-fn no_row_that_is_accepted_after_an_abort_is_left_waiting() {
+fn slow_no_row_that_is_accepted_after_an_abort_is_left_waiting() {
     let mut cancelled_count = 0;
     for seed in 0..200 {
         let run = SimRun::with_fan_out(plan(seed, 1));

@@ -23,7 +23,7 @@ fn assert_sends(run: &SimRun, message_count: usize) {
 }
 
 #[test]
-fn no_row_expires_although_sending_takes_longer_than_the_expiry() {
+fn slow_no_row_expires_although_sending_takes_longer_than_the_expiry() {
     let run = SimRun::with_fan_out(paced_plan(40));
     start_broadcast(&run, "marketing", BroadcastPlan::default());
     assert_sends(&run, 21);
@@ -32,7 +32,7 @@ fn no_row_expires_although_sending_takes_longer_than_the_expiry() {
 }
 
 #[test]
-fn rows_for_one_local_time_do_not_expire_either() {
+fn slow_rows_for_one_local_time_do_not_expire_either() {
     let run = SimRun::with_fan_out(paced_plan(40));
     let send_at = belfry_request::instant::rfc3339(run.world.now().plus(Duration::from_secs(120)));
     let local_send_time = Some(LocalSendTime { local_time: send_at[..19].to_owned(), fallback_zone: "UTC".into() });
@@ -63,7 +63,7 @@ fn after_a_pause_only_the_queued_row_is_sent() {
 }
 
 #[test]
-fn another_tenants_backlog_does_not_hold_the_broadcast_back() {
+fn slow_another_tenants_backlog_does_not_hold_the_broadcast_back() {
     let intent = |index| Intent {
         tenant: "other",
         key: format!("backlog-{index}"),

@@ -229,7 +229,7 @@ fn deliveries_of_a_paused_provider_are_not_claimed() {
 /// A tenant's pause defers each delivery, and after a minute the next check of a deferred delivery is nearly a minute
 /// away. Resuming must not wait for that check.
 #[test]
-fn deferred_deliveries_are_sent_within_seconds_of_a_resume() {
+fn slow_deferred_deliveries_are_sent_within_seconds_of_a_resume() {
     const COUNT_PER_CLASS: usize = 70;
     let intents = random_intents(&mut SplitMix64(7), COUNT_PER_CLASS as u64, 500).into_iter().map(|intent| Intent {
         request_at: intent.request_at + PAUSE_PROPAGATION_DELAY,

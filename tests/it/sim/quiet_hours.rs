@@ -17,7 +17,7 @@ use super::scenario::{RunPlan, SimRun};
 const QUIET_HOURS_END: UnixMs = UnixMs(1_800_001_200_000);
 
 #[test]
-fn messages_wait_during_quiet_hours_and_are_sent_once_afterwards() {
+fn slow_messages_wait_during_quiet_hours_and_are_sent_once_afterwards() {
     let quiet_hours = QuietHours::new("08:10", "08:20", "UTC").unwrap();
     let rules = AdmissionRules { quiet_hours: Some(quiet_hours), ..AdmissionRules::default() };
     let rules: BTreeMap<String, AdmissionRules> =

@@ -87,7 +87,7 @@ fn a_rate_violation_is_detected() {
 }
 
 #[test]
-fn nodes_never_exceed_a_shared_rate_limit_despite_crashes_stalls_and_lost_replies() {
+fn slow_nodes_never_exceed_a_shared_rate_limit_despite_crashes_stalls_and_lost_replies() {
     for seed in 0..sized(15, 60) {
         let mut rng = SplitMix64(seed ^ 0x9ace);
         let nodes = 1 + usize::try_from(rng.below(4)).unwrap();
@@ -109,7 +109,7 @@ fn nodes_never_exceed_a_shared_rate_limit_despite_crashes_stalls_and_lost_replie
 
 /// All nodes drain the backlog as fast as the limit allows, and waiting deliveries hold no claim.
 #[test]
-fn all_nodes_share_the_rate_limit_and_waiting_deliveries_are_not_claimed() {
+fn slow_all_nodes_share_the_rate_limit_and_waiting_deliveries_are_not_claimed() {
     for nodes in [1, 2, 3, 5] {
         let pace = pace(20, 6);
         let all_intents = build_intents(200, "receipt");

@@ -203,7 +203,7 @@ fn advancing_a_schedule_before_sending_is_detected() {
 
 /// Crashes the only node before each poll, in a run with a single occurrence.
 #[test]
-fn a_crash_at_any_poll_does_not_duplicate_an_occurrence() {
+fn slow_a_crash_at_any_poll_does_not_duplicate_an_occurrence() {
     let single_schedule: fn(UnixMs) -> Vec<Schedule> =
         |start| vec![build_schedule("once", ("marketing", "* * * * *"), CATCH_UP_ALL, (start, 1))];
     let (crash_free_run, violations) = run_and_check(plan(3, 1), single_schedule);

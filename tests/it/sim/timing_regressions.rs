@@ -66,7 +66,7 @@ fn a_message_scheduled_far_ahead_is_sent_once_and_never_early() {
 /// Everything becomes due in the same millisecond while both nodes crash repeatedly. Nothing is lost between the due
 /// index and a worker, and claiming duplicates nothing.
 #[test]
-fn simultaneously_due_deliveries_survive_worker_crashes() {
+fn slow_simultaneously_due_deliveries_survive_worker_crashes() {
     for seed in 0..6 {
         let send_delay = Duration::from_secs(4);
         let intents: Vec<Intent> = (0..200)

@@ -24,7 +24,7 @@ fn first_attempt(app: &Fixture, url: &str, settings: &str) -> String {
 }
 
 #[test]
-fn only_ok_true_with_a_message_is_a_success() {
+fn slow_only_ok_true_with_a_message_is_a_success() {
     let app = Fixture::start();
     let refusal = |name| ApiReply::json(200, &error(name));
     for (reply, expected) in [

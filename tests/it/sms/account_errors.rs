@@ -16,7 +16,7 @@ fn wait_for_open_circuit(app: &TwilioApp, cause: &str) {
 }
 
 #[test]
-fn a_wrong_sender_or_a_trial_account_keeps_the_message_waiting_and_a_landline_fails_it() {
+fn slow_a_wrong_sender_or_a_trial_account_keeps_the_message_waiting_and_a_landline_fails_it() {
     let app = TwilioApp::start(None);
     for (error_code, cause) in [(21660, "(sender_refused)"), (21608, "(account_refused)")] {
         let id = app.server.send(&error_code.to_string(), &sms_request("receipt", ANN_PHONE, "Hello"));
@@ -32,7 +32,7 @@ fn a_wrong_sender_or_a_trial_account_keeps_the_message_waiting_and_a_landline_fa
 }
 
 #[test]
-fn an_unregistered_sender_callback_causes_no_resend_and_defers_only_that_senders_messages() {
+fn slow_an_unregistered_sender_callback_causes_no_resend_and_defers_only_that_senders_messages() {
     let app = TwilioApp::start(None);
     let (id, request_form) = app.send_and_accept("SM1", "receipt");
     app.report_status(&request_form, "SM1", "undelivered", "30034");
@@ -50,7 +50,7 @@ fn an_unregistered_sender_callback_causes_no_resend_and_defers_only_that_senders
 }
 
 #[test]
-fn an_unknown_error_code_for_many_numbers_becomes_an_account_error() {
+fn slow_an_unknown_error_code_for_many_numbers_becomes_an_account_error() {
     let app = TwilioApp::start(None);
     let send_refused = |index: u8, refused_call_count: usize| {
         let request = sms_request("receipt", &format!("+4670123456{index}"), "Hello");
@@ -63,7 +63,7 @@ fn an_unknown_error_code_for_many_numbers_becomes_an_account_error() {
 }
 
 #[test]
-fn a_refused_brand_sender_defers_only_its_own_messages() {
+fn slow_a_refused_brand_sender_defers_only_its_own_messages() {
     let app = TwilioApp::start(None);
     app.server.put("/v1/brands/acme", &json!({"name": "Acme", "sms_from": BRAND_SENDER}));
     let mut request = sms_request("receipt", ANN_PHONE, "Hello");

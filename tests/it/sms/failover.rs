@@ -19,7 +19,7 @@ fn two_provider_config(url_a: &str, url_b: &str) -> String {
 }
 
 #[test]
-fn failover_after_an_unknown_outcome_depends_on_the_class() {
+fn slow_failover_after_an_unknown_outcome_depends_on_the_class() {
     let runtime = Runtime::new().unwrap();
     let (provider_a, provider_b) = (HttpStub::start(&runtime), HttpStub::start(&runtime));
     on_both_stores(&two_provider_config(&provider_a.url, &provider_b.url), |server| {
@@ -63,7 +63,7 @@ fn a_callers_group_does_not_turn_off_failover() {
 }
 
 #[test]
-fn deliveries_behind_an_open_circuit_fail_over() {
+fn slow_deliveries_behind_an_open_circuit_fail_over() {
     let runtime = Runtime::new().unwrap();
     let provider_b = HttpStub::start(&runtime);
     on_both_stores(&two_provider_config(&format!("http://{}", closed_address()), &provider_b.url), |server| {
@@ -97,7 +97,7 @@ fn new_messages_are_shared_by_weight_and_a_standby_gets_none() {
 }
 
 #[test]
-fn a_failing_provider_opens_its_circuit_and_its_retry_after_still_applies_after_a_failover() {
+fn slow_a_failing_provider_opens_its_circuit_and_its_retry_after_still_applies_after_a_failover() {
     let runtime = Runtime::new().unwrap();
     let (provider_a, provider_b) = (HttpStub::start(&runtime), HttpStub::start(&runtime));
     on_both_stores(&two_provider_config(&provider_a.url, &provider_b.url), |server| {

@@ -55,7 +55,7 @@ fn a_200_is_a_success_only_if_the_body_matches_the_configuration() {
 }
 
 #[test]
-fn a_400_for_many_numbers_becomes_an_account_error() {
+fn slow_a_400_for_many_numbers_becomes_an_account_error() {
     let (server, stub) = start_with_http_sms("body = { to = '{to}', text = '{text}' }\n");
     let send_refused = |index: u8, _refused_call_count: usize| {
         let id = server.send(&index.to_string(), &sms_request("receipt", &format!("+4670123456{index}"), "Hello"));

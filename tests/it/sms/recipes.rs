@@ -217,7 +217,7 @@ fn a_telnyx_spam_block_bounces_and_an_unregistered_sender_holds_later_messages()
 }
 
 #[test]
-fn telnyx_errors_about_the_account_or_the_sender_make_the_message_wait() {
+fn slow_telnyx_errors_about_the_account_or_the_sender_make_the_message_wait() {
     let key = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
     for (codes, reason) in [("40331 40333", "account_refused"), ("40307 40325 40330", "sender_refused")] {
         for code in codes.split(' ') {
@@ -297,7 +297,7 @@ fn post_signed(server: &LiveServer, url: &str, key: &Ed25519KeyPair, body: Strin
 }
 
 #[test]
-fn each_recipe_publishes_a_reply_once_by_its_id() {
+fn slow_each_recipe_publishes_a_reply_once_by_its_id() {
     let key = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
     for name in ["vonage", "telnyx", "plivo", "infobip", "sinch"] {
         let sink = ApiStub::start([ApiReply::text(200, "")]);

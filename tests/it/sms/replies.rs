@@ -125,7 +125,7 @@ fn summaries(events: &[Value]) -> Value {
 }
 
 #[test]
-fn a_reply_survives_a_restart_and_is_published_once_with_the_last_message_that_arrived() {
+fn slow_a_reply_survives_a_restart_and_is_published_once_with_the_last_message_that_arrived() {
     let redis = RedisServer::start_default();
     let stores = [SQLITE.to_owned(), format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url())];
     for_each_concurrently(stores, |store| {
@@ -160,7 +160,7 @@ fn a_reply_survives_a_restart_and_is_published_once_with_the_last_message_that_a
 }
 
 #[test]
-fn a_reply_is_published_only_if_one_tenant_sent_to_the_number_from_that_sender() {
+fn slow_a_reply_is_published_only_if_one_tenant_sent_to_the_number_from_that_sender() {
     const CY_PHONE: &str = "+46701111111";
     let replies = Replies::start(SQLITE);
     // Its sender is not recorded, as with a message that an earlier release sent.
@@ -185,7 +185,7 @@ fn a_reply_is_published_only_if_one_tenant_sent_to_the_number_from_that_sender()
 }
 
 #[test]
-fn a_keyword_still_acts_and_an_erasure_deletes_unpublished_replies() {
+fn slow_a_keyword_still_acts_and_an_erasure_deletes_unpublished_replies() {
     let mut replies = Replies::start(SQLITE).add_sinks();
     replies.send("ann", &json!({"phone": ANN_PHONE}));
     replies.send("bob", &json!({"recipient": "bob", "phone": BOB_PHONE}));
@@ -242,7 +242,7 @@ fn no_text_is_stored_while_an_earlier_release_may_open_the_store() {
 }
 
 #[test]
-fn a_late_reply_has_no_subject_and_is_published_only_if_one_tenant_used_the_sender() {
+fn slow_a_late_reply_has_no_subject_and_is_published_only_if_one_tenant_used_the_sender() {
     let mut replies = Replies::start(SQLITE).add_sinks();
     replies.app.server.put("/v1/brands/default", &json!({"name": "School"}));
     replies.send_as_other_tenant("receipt", BOB_PHONE);

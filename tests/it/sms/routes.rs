@@ -96,7 +96,7 @@ fn a_message_uses_only_the_providers_that_allow_its_country() {
 }
 
 #[test]
-fn a_run_of_unknown_outcomes_holds_only_its_class_until_a_trial_is_accepted() {
+fn slow_a_run_of_unknown_outcomes_holds_only_its_class_until_a_trial_is_accepted() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     let server = LiveServer::start(runtime, &config(&stub, ""), &[]);

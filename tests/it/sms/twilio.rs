@@ -169,7 +169,7 @@ fn stop_and_start_apply_to_one_sender_only() {
 
 /// The tenant's name sorts after more than a thousand others, and its API key is the newest.
 #[test]
-fn stop_and_start_reach_the_last_of_many_tenants() {
+fn slow_stop_and_start_reach_the_last_of_many_tenants() {
     let app = TwilioApp::start(None);
     let create_key = |tenant: &str| app.server.post("/v1/keys", "k", &json!({"tenant": tenant}))["key"].take();
     for index in 0..1_001 {
@@ -189,7 +189,7 @@ fn stop_and_start_reach_the_last_of_many_tenants() {
 }
 
 #[test]
-fn a_stop_that_a_node_without_history_received_reaches_the_tenant_of_a_moved_record() {
+fn slow_a_stop_that_a_node_without_history_received_reaches_the_tenant_of_a_moved_record() {
     let timeout = Duration::from_secs(60);
     let postgres = PostgresServer::start();
     let mut app = TwilioApp::start(None);
@@ -279,7 +279,7 @@ fn a_lookup_ignores_another_notifications_message_despite_hundreds_of_newer_noti
 }
 
 #[test]
-fn without_a_response_a_code_is_resent_and_marketing_waits_for_its_callback() {
+fn slow_without_a_response_a_code_is_resent_and_marketing_waits_for_its_callback() {
     with_each_store(|app| {
         let code_id = app.server.send("code", &sms_request("code", ANN_PHONE, "123456"));
         drop(app.twilio.next_request());

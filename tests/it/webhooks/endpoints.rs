@@ -71,7 +71,7 @@ fn a_404_is_retried_on_schedule_and_eventually_disables_the_endpoint() {
 }
 
 #[test]
-fn waiting_deliveries_are_not_sent_to_a_moved_or_removed_endpoint() {
+fn slow_waiting_deliveries_are_not_sent_to_a_moved_or_removed_endpoint() {
     on_both_stores(CONFIG, |server| {
         for (name, state) in [("moved", "parked"), ("removed", "suppressed"), ("remade", "suppressed")] {
             let old_stub = register_endpoint(server, name);
@@ -154,7 +154,7 @@ fn retry_after_applies_on_all_nodes_and_only_to_that_endpoint() {
 }
 
 #[test]
-fn unresponsive_endpoints_with_a_backlog_do_not_delay_others() {
+fn slow_unresponsive_endpoints_with_a_backlog_do_not_delay_others() {
     on_both_stores(&format!("{CONFIG}timeouts.response = '10m'\n"), |server| {
         let names = (0..30).map(|index| format!("dead-{index}-"));
         let unresponsive_endpoints: Vec<_> =
@@ -202,7 +202,7 @@ fn a_replay_follows_a_changed_url_but_not_a_recreated_endpoint() {
 }
 
 #[test]
-fn a_delivery_delayed_past_its_expiry_is_parked_unless_the_caller_set_the_expiry() {
+fn slow_a_delivery_delayed_past_its_expiry_is_parked_unless_the_caller_set_the_expiry() {
     let config = format!("{CONFIG}schedule = ['1h']\n[classes.receipt]\nexpiry = '6s'\n");
     let server = LiveServer::start(Runtime::new().unwrap(), &config, &[]);
     let (stub, mut request_with_expiry) = (register_endpoint(&server, "e"), webhook_request("endpoint:e"));

@@ -10,7 +10,7 @@ use crate::server::LiveServer;
 use crate::sms::expect_final_state;
 
 #[test]
-fn the_same_refusal_from_many_endpoints_opens_only_their_hosts_circuit() {
+fn slow_the_same_refusal_from_many_endpoints_opens_only_their_hosts_circuit() {
     let server = LiveServer::start(Runtime::new().unwrap(), &fast_retry_config(0, ""), &[]);
     let (shared_host, other_host) = (HttpStub::start(&server.runtime), register_endpoint(&server, "other"));
     let send_refused = |index: u8, _refused_call_count: usize| {

@@ -214,7 +214,7 @@ fn maintenance_in_a_5xx_makes_an_at_most_once_message_wait() {
 }
 
 #[test]
-fn a_rate_limit_in_a_receipt_holds_the_sender_and_allows_a_redrive() {
+fn slow_a_rate_limit_in_a_receipt_holds_the_sender_and_allows_a_redrive() {
     let app = App::start("meta", None, "");
     let id = app.send_as("marketing", "limited");
     app.notify(statuses(&app.accept_next(), &["failed"], 130_429));

@@ -43,7 +43,7 @@ fn an_outage_in_a_receipt_holds_the_sender() {
 }
 
 #[test]
-fn a_rate_limit_in_a_receipt_holds_the_sender_and_its_user_id_matches_a_stop() {
+fn slow_a_rate_limit_in_a_receipt_holds_the_sender_and_its_user_id_matches_a_stop() {
     let app = App::start("twilio", None, "");
     let ann = format!("whatsapp:{ANN}");
     let sender = format!("whatsapp:{TWILIO_SENDER}");

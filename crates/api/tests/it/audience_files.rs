@@ -31,7 +31,7 @@ async fn run_and_count_rows(app: &TestApp, path: &str) -> Value {
 }
 
 #[tokio::test]
-async fn rows_without_ids_are_deduplicated_across_file_formats() {
+async fn slow_rows_without_ids_are_deduplicated_across_file_formats() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "k", &broadcast_request()).await;
     let url = format!("{path}/audience");
@@ -51,7 +51,7 @@ async fn rows_without_ids_are_deduplicated_across_file_formats() {
 }
 
 #[tokio::test]
-async fn a_row_accepted_before_column_synonyms_were_supported_is_a_duplicate() {
+async fn slow_a_row_accepted_before_column_synonyms_were_supported_is_a_duplicate() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "k", &broadcast_request()).await;
     let file = "id,email,Language,Time Zone\n1,mia@example.org,sv,Europe/Stockholm\n";

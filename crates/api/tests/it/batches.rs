@@ -59,7 +59,7 @@ async fn each_item_has_its_own_status() {
 }
 
 #[tokio::test]
-async fn a_batch_holds_at_most_a_thousand_items() {
+async fn slow_a_batch_holds_at_most_a_thousand_items() {
     let app = TestApp::new().await;
     let items: Vec<_> = (0..1001).map(|index| batch_item(&format!("k{index}"))).collect();
     let response = send_batch(&app, &items).await;

@@ -94,7 +94,7 @@ pub(super) fn audience_csv(row_count: u32) -> String {
 }
 
 #[tokio::test]
-async fn each_uploaded_row_becomes_one_notification() {
+async fn slow_each_uploaded_row_becomes_one_notification() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "launch", &broadcast_request()).await;
     let draft = get_broadcast(&app, &path).await;

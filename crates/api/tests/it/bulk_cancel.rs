@@ -177,7 +177,7 @@ async fn an_invalid_filter_is_refused_with_a_pointer() {
 
 /// The client dies during a request, and another client resumes from the last response received.
 #[tokio::test]
-async fn an_interrupted_cancellation_is_resumed_and_counts_each_notification_once() {
+async fn slow_an_interrupted_cancellation_is_resumed_and_counts_each_notification_once() {
     const COUNT: usize = 3_000;
     let app = TestApp::new().await;
     for start in (0..COUNT).step_by(1_000) {

@@ -26,7 +26,7 @@ async fn sign_in_from(app: &TestApp, last_octet: u8, password: &str) -> u16 {
 }
 
 #[tokio::test]
-async fn password_guessing_from_many_ips_is_throttled_without_locking_others_out() {
+async fn slow_password_guessing_from_many_ips_is_throttled_without_locking_others_out() {
     let app = dashboard_app().await;
     let (role, password) = (Some(Role::Admin), Some(PASSWORD.to_owned()));
     let new_user = UserChange { name: "ada".into(), role, password, only_if_no_admin: false };

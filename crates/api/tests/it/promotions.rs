@@ -251,7 +251,7 @@ impl DocumentStore for FailingDocuments {
 }
 
 #[tokio::test]
-async fn a_promotion_interrupted_at_any_write_is_completed_by_repeating_it() {
+async fn slow_a_promotion_interrupted_at_any_write_is_completed_by_repeating_it() {
     for writes in 0.. {
         let store = SqliteStore::in_memory(Arc::new(ShiftedClock::frozen()));
         let documents = Arc::new(FailingDocuments { store, writes_left: isize::MAX.into() });

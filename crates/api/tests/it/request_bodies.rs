@@ -60,7 +60,7 @@ pub(super) fn gzip_stored(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn the_body_limit_is_one_mebibyte_or_fifteen_with_attachments() {
+async fn slow_the_body_limit_is_one_mebibyte_or_fifteen_with_attachments() {
     let app = TestApp::new().await;
     let response = app.send("k", &email_request(&"x".repeat(1024 * 1024))).await;
     assert_eq!(response.problem(), (413, "body_too_large".into()));

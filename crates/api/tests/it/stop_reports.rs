@@ -151,7 +151,7 @@ async fn count_waiting_runs(player: &Player, recipient: &str) -> usize {
 }
 
 #[tokio::test]
-async fn a_bulk_cancellation_ends_the_matching_runs_or_says_how_many_remain() {
+async fn slow_a_bulk_cancellation_ends_the_matching_runs_or_says_how_many_remain() {
     for (filter, expected_waiting) in [
         (json!({"workflow": "a", "accepted_from": "$start"}), [2, 2]),
         (json!({"accepted_from": "$start"}), [1, 1]),

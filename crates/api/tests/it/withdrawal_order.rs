@@ -110,7 +110,7 @@ impl Story {
 }
 
 #[tokio::test]
-async fn a_withdrawal_takes_back_its_own_and_lower_sequences_in_any_order() {
+async fn slow_a_withdrawal_takes_back_its_own_and_lower_sequences_in_any_order() {
     for (script, expected_inbox, expected_waiting) in [
         ("t1 run w2 t3", "t3", 1),
         ("t1 run t3 run w2", "t3", 1),

@@ -59,7 +59,7 @@ async fn read_transactions(properties: &[&str]) -> Vec<Vec<u8>> {
 }
 
 #[tokio::test]
-async fn the_lag_reaches_zero_after_transactions() {
+async fn slow_the_lag_reaches_zero_after_transactions() {
     assert_eq!(read_transactions(&[]).await, [b"paid", b"sent"]);
 }
 
@@ -109,7 +109,7 @@ async fn oauth_transport() -> (TransportConfig, TcpListener, TcpListener) {
 const TOKEN_RESPONSE: &str = r#"{"access_token":"t0ken","token_type":"Bearer","expires_in":3600}"#;
 
 #[tokio::test]
-async fn a_source_logs_in_with_a_token_for_its_client_secret() {
+async fn slow_a_source_logs_in_with_a_token_for_its_client_secret() {
     let (transport, broker, issuer) = oauth_transport().await;
     let connector = connector(transport);
     let (source, request) =

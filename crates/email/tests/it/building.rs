@@ -138,7 +138,7 @@ fn every_mime_structure_round_trips() {
 }
 
 #[test]
-fn a_thousand_subjects_round_trip_through_two_parsers() {
+fn slow_a_thousand_subjects_round_trip_through_two_parsers() {
     let folder = tempfile::tempdir().unwrap();
     let mut expectations = Vec::new();
     let provider = smtp_provider();
@@ -279,7 +279,7 @@ fn signing_providers() -> Vec<(&'static str, SmtpProvider, String)> {
 }
 
 #[test]
-fn signatures_verify_with_dkimpy() {
+fn slow_signatures_verify_with_dkimpy() {
     for (_, provider, dns_record) in signing_providers() {
         let folder = tempfile::tempdir().unwrap();
         let mut expectations = Vec::new();

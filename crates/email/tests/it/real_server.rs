@@ -28,7 +28,7 @@ async fn assert_all_accepted(provider: &Arc<SmtpProvider>, messages: Vec<Outgoin
 }
 
 #[tokio::test]
-async fn the_corpus_round_trips_through_postfix_and_dovecot() {
+async fn slow_the_corpus_round_trips_through_postfix_and_dovecot() {
     let server = MailServer::start();
     let folder = tempfile::tempdir().unwrap();
     let (dkim, dns_records) = generate_dkim_config();
@@ -53,7 +53,7 @@ async fn the_corpus_round_trips_through_postfix_and_dovecot() {
 }
 
 #[tokio::test]
-async fn a_utf8_address_is_delivered_through_postfix() {
+async fn slow_a_utf8_address_is_delivered_through_postfix() {
     let server = MailServer::start();
     let provider = SmtpProvider::new(&smtp_config(&server.url())).unwrap();
     let address = "josé@utf8.test";

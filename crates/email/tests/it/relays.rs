@@ -56,7 +56,7 @@ impl TlsRelay {
 }
 
 #[tokio::test]
-async fn postfix_that_offers_only_login_after_starttls_with_a_self_signed_certificate() {
+async fn slow_postfix_that_offers_only_login_after_starttls_with_a_self_signed_certificate() {
     let relay = TlsRelay::start(
         "smtpd_sasl_auth_enable = yes\nsmtpd_tls_auth_only = yes\nsmtpd_sasl_mechanism_filter = login\n\
          smtpd_sender_restrictions = permit_sasl_authenticated, reject",
@@ -75,7 +75,7 @@ async fn optional_starttls_is_not_used_on_loopback() {
 }
 
 #[tokio::test]
-async fn postfix_that_requires_starttls_on_loopback() {
+async fn slow_postfix_that_requires_starttls_on_loopback() {
     let relay = TlsRelay::start("smtpd_tls_security_level = encrypt");
     assert_accepted(&relay.config("smtp://")).await;
     let config = smtp_config(&relay.server.url());
@@ -85,7 +85,7 @@ async fn postfix_that_requires_starttls_on_loopback() {
 }
 
 #[tokio::test]
-async fn postfix_that_expects_tls_from_the_start() {
+async fn slow_postfix_that_expects_tls_from_the_start() {
     let relay = TlsRelay::start("smtpd_tls_wrappermode = yes");
     assert_accepted(&relay.config("smtps://")).await;
     let mut config = relay.config("smtp://");
@@ -94,7 +94,7 @@ async fn postfix_that_expects_tls_from_the_start() {
 }
 
 #[tokio::test]
-async fn postfix_that_wants_a_domain_name_in_ehlo() {
+async fn slow_postfix_that_wants_a_domain_name_in_ehlo() {
     let server = MailServer::start_with(
         "smtpd_delay_reject = no\nsmtpd_helo_restrictions = check_helo_access \
          regexp:{{!/^[a-z0-9-]+[.]/ 421 4.7.0 name required}}\n",
@@ -105,7 +105,7 @@ async fn postfix_that_wants_a_domain_name_in_ehlo() {
 }
 
 #[tokio::test]
-async fn postfix_without_tls_beyond_loopback_needs_plaintext() {
+async fn slow_postfix_without_tls_beyond_loopback_needs_plaintext() {
     let server = MailServer::start();
     // 0.0.0.0 reaches the same local listener, but is not a loopback address.
     let config = smtp_config(&server.url().replace("127.0.0.1", "0.0.0.0"));

@@ -235,7 +235,7 @@ impl Simulation {
 }
 
 #[tokio::test]
-async fn pages_counts_and_streams_match_the_model_and_nothing_stays() {
+async fn slow_pages_counts_and_streams_match_the_model_and_nothing_stays() {
     for seed in 0..sized(16, 200) {
         println!("seed {seed}");
         let harness = Harness::new();

@@ -19,7 +19,7 @@ on_every_store!(
     an_identical_create_reports_new_until_the_broadcast_changes,
     other_owners_cannot_see_a_broadcast,
     a_broadcast_write_requires_the_previous_revision,
-    the_number_of_broadcasts_per_owner_is_limited,
+    heavy_the_number_of_broadcasts_per_owner_is_limited,
     removing_a_broadcast_also_removes_its_content,
     paging_returns_each_active_broadcast_once,
     writing_a_chunk_replaces_its_rows,
@@ -122,7 +122,7 @@ async fn a_broadcast_write_requires_the_previous_revision(h: Harness) {
     assert!(h.is_broadcast_stored(&aborted).await);
 }
 
-async fn the_number_of_broadcasts_per_owner_is_limited(h: Harness) {
+async fn heavy_the_number_of_broadcasts_per_owner_is_limited(h: Harness) {
     let mut broadcasts = Vec::new();
     for index in 0..MAX_BROADCASTS as i64 {
         let broadcast = Broadcast {

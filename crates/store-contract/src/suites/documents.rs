@@ -16,7 +16,7 @@ use crate::fixture::acme;
 use crate::harness::Harness;
 
 on_every_store!(
-    random_document_writes_match_a_map_model,
+    heavy_random_document_writes_match_a_map_model,
     only_expired_documents_are_deleted,
     concurrent_changes_from_several_nodes_are_not_lost,
     a_document_decrypts_only_under_its_own_name_and_key,
@@ -45,7 +45,7 @@ impl Harness {
     }
 }
 
-async fn random_document_writes_match_a_map_model(h: Harness) {
+async fn heavy_random_document_writes_match_a_map_model(h: Harness) {
     let (mut rng, mut model, list_key) = (SplitMix64(1), BTreeMap::<Key, Vec<u8>>::new(), document_key(99));
     for step in 0..200 {
         let target = DocumentKey::in_list(list_key, document_key(rng.below(5)));

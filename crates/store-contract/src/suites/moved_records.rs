@@ -61,7 +61,7 @@ fn harness_with_history(history: &Arc<MemoryHistory>) -> Harness {
 
 /// All cases share one test and one database, because setting up either takes longer than most cases do.
 #[tokio::test]
-async fn the_suites_pass_on_redis_with_history_in_postgres() {
+async fn slow_the_suites_pass_on_redis_with_history_in_postgres() {
     let postgres = PostgresServer::start();
     let options = PostgresOptions { timeout: Duration::from_secs(600), ..PostgresOptions::new(postgres.url()) };
     let history = Arc::new(PostgresHistory::new(&options).unwrap());

@@ -99,7 +99,7 @@ async fn one_lookup_covers_many_recipients_of_many_owners(h: Harness) {
 }
 
 #[tokio::test]
-async fn all_stores_match_the_model() {
+async fn slow_all_stores_match_the_model() {
     for seed in 0..4 {
         let stores = [in_memory(), in_a_file(), in_redis(), in_a_cluster()];
         let mut rng = SplitMix64(seed);

@@ -261,7 +261,7 @@ async fn a_dropped_call_still_completes_its_write_and_the_store_keeps_working() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn concurrent_accepts_create_each_intent_exactly_once() {
+async fn slow_concurrent_accepts_create_each_intent_exactly_once() {
     const INTENT_COUNT: usize = 1_000;
     let (dir, clock) = (tempfile::tempdir().unwrap(), ManualClock::new());
     let h = Arc::new(open_store(dir.path(), &clock).unwrap());

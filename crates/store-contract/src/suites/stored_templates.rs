@@ -141,7 +141,7 @@ async fn version_history_is_bounded_and_templates_are_listed(h: Harness) {
 
 /// Runs on one store only: the limit does not depend on the store, and filling it takes a while.
 #[tokio::test]
-async fn a_full_environment_refuses_new_templates_but_keeps_working() {
+async fn slow_a_full_environment_refuses_new_templates_but_keeps_working() {
     let h = crate::harness::in_memory();
     let node = node(&h, &Arc::default());
     let version = save(&node, "note", "one", UNCONDITIONAL).await.unwrap();

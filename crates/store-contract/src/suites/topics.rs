@@ -16,7 +16,7 @@ use crate::fixture::acme;
 use crate::harness::{self, Harness};
 
 on_every_store!(
-    random_changes_match_a_set_model,
+    heavy_random_changes_match_a_set_model,
     topics_and_mutes_are_scoped_by_tenant_and_environment,
     paging_returns_each_initial_subscriber_once_despite_concurrent_changes,
     a_large_topic_is_deleted_at_once_and_its_name_can_be_reused_before_the_purge,
@@ -129,7 +129,7 @@ impl Model {
     }
 }
 
-async fn random_changes_match_a_set_model(h: Harness) {
+async fn heavy_random_changes_match_a_set_model(h: Harness) {
     let (mut rng, mut model, owner) = (SplitMix64(1), Model::default(), acme());
     for step in 0..80 {
         let [topic, recipient] = [(); 2].map(|()| NAMES[rng.below(5) as usize]);

@@ -41,7 +41,7 @@ impl TableLock {
 }
 
 #[tokio::test]
-async fn overlapping_calls() {
+async fn slow_overlapping_calls() {
     let server = PostgresServer::start();
     let empty_database = || server.url_of(&server.create_database());
     nodes_migrate_and_write_concurrently(&empty_database()).await;

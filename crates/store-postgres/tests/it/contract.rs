@@ -50,7 +50,7 @@ async fn in_memory() {
 }
 
 #[tokio::test]
-async fn in_postgres() {
+async fn slow_in_postgres() {
     let server = PostgresServer::start();
     run_contract(|| open_empty(&server, &server.url())).await;
 
@@ -66,7 +66,7 @@ async fn in_postgres() {
 }
 
 #[tokio::test]
-async fn behind_pgbouncer() {
+async fn slow_behind_pgbouncer() {
     let server = PostgresServer::start();
     let pgbouncer = PgBouncer::start(&server);
     run_contract(|| open_empty(&server, &pgbouncer.url_of("postgres"))).await;

@@ -132,7 +132,7 @@ async fn concurrent_commits_share_one_durable_transaction_and_leases_are_not_dur
 }
 
 #[tokio::test]
-async fn churn_leaves_no_backlog_and_reuses_space_with_plans_made_for_empty_tables() {
+async fn slow_churn_leaves_no_backlog_and_reuses_space_with_plans_made_for_empty_tables() {
     const BATCH_SIZE: u64 = 250;
     let server = PostgresServer::start();
     let store = open_records(&server).await;

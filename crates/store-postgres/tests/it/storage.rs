@@ -41,7 +41,7 @@ impl<'a> Database<'a> {
 }
 
 #[tokio::test]
-async fn tables() {
+async fn slow_tables() {
     let server = PostgresServer::start_with("shared_preload_libraries = 'pg_stat_statements'", &[]);
     a_transaction_adds_four_statements_to_its_own(&Database::create(&server)).await;
     deleting_records_leaves_no_orphan_rows(&Database::create(&server)).await;

@@ -190,7 +190,7 @@ async fn nodes_whose_clocks_agree_keep_working_when_the_stores_clock_is_wrong() 
 
 /// The clocks are frozen, so a node can claim only from its preferred shards.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outdated_node_leaves_its_shards_to_the_others() {
+async fn slow_an_outdated_node_leaves_its_shards_to_the_others() {
     let harness = in_memory();
     harness.clock.step(NOW_MS - harness.now().0);
     // With both orders, the outdated node is each shard's preferred node once.

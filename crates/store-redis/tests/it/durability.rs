@@ -23,7 +23,7 @@ fn start_primary_and_replica() -> (RedisServer, RedisServer) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_durable_calls_wait_for_the_replica() {
+async fn slow_only_durable_calls_wait_for_the_replica() {
     let (primary, replica) = start_primary_and_replica();
     let script_client = ScriptClient::with_durability(&primary.url(), "s", Durability::Replicas(1));
     script_client.add("both", WaitFor::Durable).await.unwrap();

@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use crate::script_client::{ScriptClient, retry_until_ok};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failover_under_load_loses_no_replicated_write() {
+async fn slow_a_failover_under_load_loses_no_replicated_write() {
     let group = SentinelGroup::start(2, 3);
     let script_client = Arc::new(ScriptClient::with_durability(&group.url(), "s", Durability::Replicas(1)));
     script_client.add("first", WaitFor::Durable).await.unwrap();
@@ -100,7 +100,7 @@ async fn a_slot_migration_under_load_is_followed_and_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn cluster_is_discovered_from_any_seed_and_a_failed_server_affects_only_its_slots() {
+async fn slow_cluster_is_discovered_from_any_seed_and_a_failed_server_affects_only_its_slots() {
     let mut cluster = Cluster::start();
     for server in &cluster.servers {
         let () = server.query(&["CONFIG", "SET", "cluster-require-full-coverage", "no"]);

@@ -112,7 +112,7 @@ async fn the_oldest_loss_report_says_that_earlier_ones_were_dropped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn node_is_unavailable_while_its_installation_is_replaced() {
+async fn slow_node_is_unavailable_while_its_installation_is_replaced() {
     let server = RedisServer::start_default();
     let store = start_node(&server).await;
     store.probe().await.unwrap();

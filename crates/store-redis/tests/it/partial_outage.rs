@@ -152,7 +152,7 @@ async fn while_one_shard_migrates_the_others_renew_and_settle() {
 /// A dead server takes down only its own shards. If every node reported itself not ready, a load balancer would route
 /// no traffic at all.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_missing_one_server_is_ready_and_reports_the_unavailable_shards() {
+async fn slow_a_cluster_missing_one_server_is_ready_and_reports_the_unavailable_shards() {
     let cluster = Cluster::start();
     let harness = harness_for(&cluster);
     assert_eq!(harness.store.probe().await.unwrap(), Vec::<String>::new());
@@ -178,7 +178,7 @@ async fn a_cluster_missing_one_server_is_ready_and_reports_the_unavailable_shard
 
 /// Suppressions are checked before provider calls. Sends to recipients on other shards must not wait for a dead server.
 #[tokio::test(flavor = "multi_thread")]
-async fn suppression_lookups_succeed_for_every_address_whose_server_is_available() {
+async fn slow_suppression_lookups_succeed_for_every_address_whose_server_is_available() {
     let cluster = Cluster::start();
     let harness = harness_for(&cluster);
     let entries: Vec<_> = (0..INTENT_COUNT).map(|n| manual_suppression(&format!("ann {n}"), START)).collect();
@@ -204,7 +204,7 @@ async fn suppression_lookups_succeed_for_every_address_whose_server_is_available
 
 /// Every send looks up its tenant's default brand, so that lookup must not depend on any one server.
 #[tokio::test(flavor = "multi_thread")]
-async fn unused_and_cached_brands_are_looked_up_whichever_server_is_frozen() {
+async fn slow_unused_and_cached_brands_are_looked_up_whichever_server_is_frozen() {
     let cluster = Cluster::start();
     for server in &cluster.servers {
         let () = server.query(&["CONFIG", "SET", "cluster-require-full-coverage", "no"]);
@@ -229,7 +229,7 @@ async fn unused_and_cached_brands_are_looked_up_whichever_server_is_frozen() {
 /// When it resumes, a frozen server runs claim requests that the worker has given up on. Those deliveries must not wait
 /// for their leases to expire and then be sent as possible duplicates.
 #[tokio::test(flavor = "multi_thread")]
-async fn claims_granted_by_a_frozen_server_when_it_resumes_are_recovered() {
+async fn slow_claims_granted_by_a_frozen_server_when_it_resumes_are_recovered() {
     let cluster = Cluster::start();
     let clock = ManualClock::new();
     let clocks = Clocks { node: Arc::new(LinkedClock(clock.clone())), store: StoreClock::Custom(clock.clone()) };

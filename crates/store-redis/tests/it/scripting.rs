@@ -68,7 +68,7 @@ async fn a_cluster_that_is_down_is_worth_waiting_for() {
 
 /// A Cluster of one server behaves like a sharding proxy: it serves every key, but not two slots in one script.
 #[tokio::test]
-async fn a_server_that_shards_behind_one_endpoint_is_refused() {
+async fn slow_a_server_that_shards_behind_one_endpoint_is_refused() {
     let [bus_port] = free_ports();
     let cluster_config = format!("cluster-enabled yes\ncluster-port {bus_port}");
     let server = RedisServer::start(RedisOptions::default().with_config_line(&cluster_config));

@@ -103,7 +103,7 @@ fn compile_errors_are_reported_as_findings() {
 }
 
 #[test]
-fn email_in_a_class_that_allows_unsubscribing_needs_an_unsubscribe_link() {
+fn slow_email_in_a_class_that_allows_unsubscribing_needs_an_unsubscribe_link() {
     let meta_for =
         |class: &str| format!("description = \"d\"\nchannels = [\"email\"]\nlocale = \"en\"\nclass = \"{class}\"\n");
     let lint_for = |class: &str, text: &str| {
@@ -166,7 +166,7 @@ fn locale_findings(files: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_locale_with_only_text_or_only_html_is_reported() {
+fn slow_a_locale_with_only_text_or_only_html_is_reported() {
     let default_bodies = [("t/text.txt", "Hi"), ("t/html.html", "<p>Hi</p>")];
     let lint_with = |files: &[(&str, &str)]| locale_findings(&[&default_bodies[..], files].concat());
     let no_html_message = "email in locale `de` has no HTML part: text and HTML are taken from the same folder, and `de/` has only the text";

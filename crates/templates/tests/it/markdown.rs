@@ -280,7 +280,9 @@ fn a_shared_file_or_attachment_named_body_md_is_not_markdown() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn a_body_that_loads_gives_balanced_html(parts in prop::collection::vec("(\n|\n|\n- |\n> |\n\\|a\\|\n\\|-\\||\\*|é| ){0,5}", 4)) {
+    fn slow_a_body_that_loads_gives_balanced_html(
+        parts in prop::collection::vec("(\n|\n|\n- |\n> |\n\\|a\\|\n\\|-\\||\\*|é| ){0,5}", 4),
+    ) {
         let body = [&parts[0], "{% if no %}", &parts[1], "{% else %}", &parts[2], "{% endif %}", &parts[3]].concat();
         let errors = load_errors(&[("t/meta.toml", META), ("t/body.md", &body)]);
         prop_assert!(errors.iter().all(|error| error.contains("body.md")), "{errors:?}");

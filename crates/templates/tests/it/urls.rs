@@ -55,7 +55,7 @@ fn assert_links_to(mut email: EmailMessage, url: &str) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn a_url_survives_any_html(url in URL, contexts in prop::collection::vec(select(&HTML_CONTEXTS[..]), 0..16)) {
+    fn slow_a_url_survives_any_html(url in URL, contexts in prop::collection::vec(select(&HTML_CONTEXTS[..]), 0..16)) {
         let surround = |content: String| contexts.iter().fold(content, |inner, context| context.replace('…', &inner));
         // Authors often leave `&` unescaped in an attribute.
         for href in [escape(&url), url.replace("&reg_", "&amp;reg_")] {
@@ -66,7 +66,7 @@ proptest! {
     }
 
     #[test]
-    fn a_url_survives_any_markdown(url in URL, context in select(&MARKDOWN_CONTEXTS[..])) {
+    fn slow_a_url_survives_any_markdown(url in URL, context in select(&MARKDOWN_CONTEXTS[..])) {
         // Between asterisks, one in the URL may be meant to end them.
         let url = if context.contains('*') { url.replace('*', "") } else { url };
         let email = |content: &str| {

@@ -28,7 +28,7 @@ async fn send_two_comments(failure: Option<(u64, bool)>) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn losing_any_write_or_its_reply_neither_loses_nor_repeats_a_notification() {
+async fn slow_losing_any_write_or_its_reply_neither_loses_nor_repeats_a_notification() {
     let commit_count = send_two_comments(None).await;
     assert!(commit_count >= 8, "{commit_count}");
     for failing_commit in 1..=commit_count {

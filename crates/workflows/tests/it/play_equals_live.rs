@@ -194,7 +194,7 @@ fn the_generator_makes_every_kind_of_step_and_every_field_of_a_delay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_worker_sends_what_a_scenario_shows() {
+async fn slow_a_late_worker_sends_what_a_scenario_shows() {
     for seed in seeds() {
         let mut rng = SplitMix64(seed);
         let (steps, workflow) = random_workflow(&mut rng);

@@ -165,7 +165,7 @@ async fn a_replacement_keeps_its_escalation_order_and_the_times_that_follow_from
 }
 
 #[tokio::test(start_paused = true)]
-async fn in_a_store_that_was_empty_a_scheduled_notification_is_replaced_after_the_release() {
+async fn slow_in_a_store_that_was_empty_a_scheduled_notification_is_replaced_after_the_release() {
     let harness = Harness::recoverable().await;
     harness.notify_topic(json!({"class": "receipt", "send_at": rfc3339(harness.clock.now().plus(DAY))})).await;
     let restored = harness.lose_store_after(MINUTE).await;

@@ -163,7 +163,7 @@ async fn assert_any_order_leaves(requests: &[Request], survivor: Option<Request>
 }
 
 #[tokio::test(start_paused = true)]
-async fn any_order_leaves_the_highest_trigger() {
+async fn slow_any_order_leaves_the_highest_trigger() {
     assert_any_order_leaves(&[Trigger(-1), Trigger(2), Cancel(2), Trigger(3)], Some(Trigger(3))).await;
 }
 

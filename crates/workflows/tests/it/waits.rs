@@ -122,7 +122,7 @@ async fn a_late_worker_judges_events_and_facts_by_their_own_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_event_reaches_a_run_at_any_point_of_two_batches_before_its_wait() {
+async fn slow_an_event_reaches_a_run_at_any_point_of_two_batches_before_its_wait() {
     let batch = |name| json!({"name": name, "batch": {"window": "1m"}});
     for (call_number, is_worker_stalled) in (1..=20).flat_map(|number| [(number, true), (number, false)]) {
         let harness = Harness::new(&[batch("x"), batch("y"), wait(), send("mail", "email", "digest")]).await;

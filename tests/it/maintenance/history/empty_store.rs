@@ -31,7 +31,7 @@ fn assert_start_waits(app: &Installation, reason: &str) {
 }
 
 #[test]
-fn nodes_refuse_an_empty_store_until_a_backup_is_restored() {
+fn smoke_nodes_refuse_an_empty_store_until_a_backup_is_restored() {
     let mut app = Installation::start();
     let restore = back_up(&app.redis);
     app.enable_history("");

@@ -77,7 +77,7 @@ fn sending_and_escalation_continue_while_postgres_hangs() {
 }
 
 #[test]
-fn a_wrong_database_is_refused_until_it_is_adopted() {
+fn smoke_a_wrong_database_is_refused_until_it_is_adopted() {
     let mut app = Installation::start();
     app.enable_history("");
     let moved_record = app.send("moved", &email_to("ann", ""));
@@ -123,7 +123,7 @@ pub(super) fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
 
 /// Also tests the TLS and password settings: Postgres accepts Belfry's connection only with both.
 #[test]
-fn after_a_restore_moved_requests_are_still_duplicates_and_erased_records_stay_erased() {
+fn smoke_after_a_restore_moved_requests_are_still_duplicates_and_erased_records_stay_erased() {
     let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let (certificate, key) = (identity.cert.pem(), identity.signing_key.serialize_pem());
     let pg_hba_config = "host all postgres 127.0.0.1/32 trust\nhostssl all belfry 127.0.0.1/32 password\n";
@@ -157,7 +157,7 @@ fn after_a_restore_moved_requests_are_still_duplicates_and_erased_records_stay_e
 }
 
 #[test]
-fn what_waits_in_a_backup_stays_sent_or_cancelled_once_it_has_moved() {
+fn smoke_what_waits_in_a_backup_stays_sent_or_cancelled_once_it_has_moved() {
     let mut app = Installation::start();
     app.enable_history("");
     let pause = app.server.post("/v1/pauses", "pause", &json!({"what": "group", "name": "held"}));

@@ -45,7 +45,7 @@ fn a_sink_gets_the_events_of_a_record_that_moved_before_they_were_published() {
 }
 
 #[test]
-fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
+fn smoke_a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     let mut app = Installation::start();
     app.enable_history("[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 3\n");
     let server = &app.server;
@@ -70,7 +70,7 @@ fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
 }
 
 #[test]
-fn an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() {
+fn smoke_an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() {
     let mut app = Installation::start();
     app.enable_history("");
     let server = &app.server;
@@ -117,7 +117,7 @@ fn an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() {
 }
 
 #[test]
-fn records_keep_the_encoding_of_earlier_releases_while_rollback_is_possible() {
+fn smoke_records_keep_the_encoding_of_earlier_releases_while_rollback_is_possible() {
     for (store_settings, format_byte) in [("store.keep_rollback = true\n", "1"), ("", "2")] {
         let mut app = Installation::start_configured(PostgresServer::start(), store_settings);
         let request = email_to("ann", "");

@@ -118,7 +118,7 @@ fn delivery_path(notification: &Value, action: &str) -> String {
 }
 
 #[test]
-fn existing_records_move_and_are_read_and_changed_as_before() {
+fn smoke_existing_records_move_and_are_read_and_changed_as_before() {
     let mut app = Installation::start();
     let request = with_field(email_to("ann", ""), "reference", json!("order-1"));
     let first_response = app.server.post("/v1/notifications", "sent", &request);
@@ -174,7 +174,7 @@ fn existing_records_move_and_are_read_and_changed_as_before() {
 }
 
 #[test]
-fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
+fn smoke_sending_continues_during_an_outage_and_erasure_covers_both_stores() {
     let mut app = Installation::start();
     app.enable_history("");
     let request = email_to("ann", "");
@@ -225,7 +225,7 @@ fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
 }
 
 #[test]
-fn a_workflow_condition_sees_a_receipt_for_a_moved_step() {
+fn smoke_a_workflow_condition_sees_a_receipt_for_a_moved_step() {
     let mut app = Installation::start();
     app.enable_history("");
     let server = &app.server;

@@ -78,7 +78,7 @@ impl Installation {
 }
 
 #[test]
-fn a_trigger_for_one_person_takes_two_commits_on_an_idle_node() {
+fn smoke_a_trigger_for_one_person_takes_two_commits_on_an_idle_node() {
     let postgres = PostgresServer::start_with("shared_preload_libraries = 'pg_stat_statements'", &[]);
     postgres.sql("CREATE EXTENSION pg_stat_statements");
     let app = Installation::start_with(postgres).enable_records();

@@ -252,7 +252,7 @@ fn a_message_that_was_in_flight_during_the_backup_is_erased_again() {
 }
 
 #[test]
-fn without_history_the_restore_output_says_what_was_undone() {
+fn smoke_without_history_the_restore_output_says_what_was_undone() {
     let mut server = LiveServer::start_persistent(Runtime::new().unwrap(), "", &[]);
     server.restart_after_restore("");
     let (_, output, _) = run_cli(&server, &["restored"]);

@@ -151,7 +151,7 @@ fn an_event_that_fails_on_every_attempt_is_one_miss() {
 }
 
 #[test]
-fn a_route_that_loses_its_addresses_alerts_among_many_other_messages() {
+fn slow_a_route_that_loses_its_addresses_alerts_among_many_other_messages() {
     let broker = RedisServer::start_default();
     let both = route("both", "sent", "class = 'receipt'\nto.phone = '/data/phone'");
     let site = start(&broker, "", &(route("shipped", "shipped", "class = 'receipt'") + &both));
@@ -185,7 +185,7 @@ fn a_route_that_loses_its_addresses_alerts_among_many_other_messages() {
 }
 
 #[test]
-fn a_workflow_route_that_loses_its_addresses_is_named_in_the_alert() {
+fn slow_a_workflow_route_that_loses_its_addresses_is_named_in_the_alert() {
     let broker = RedisServer::start_default();
     let route = "[routes.placed]\ntype = 'placed'\nworkflow = 'w'\nto.recipients = '/data/user'\n";
     let site = start(&broker, "", route);
@@ -218,7 +218,7 @@ fn the_counters_of_routes_are_bounded_and_no_miss_is_kept_without_its_total() {
 }
 
 #[test]
-fn a_paused_source_alerts_without_delay_before_its_events_expire() {
+fn slow_a_paused_source_alerts_without_delay_before_its_events_expire() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     let broker = RedisServer::start_default();
@@ -239,7 +239,7 @@ fn a_paused_source_alerts_without_delay_before_its_events_expire() {
 }
 
 #[test]
-fn a_pause_alerts_only_once_events_of_a_source_with_a_required_route_have_waited() {
+fn slow_a_pause_alerts_only_once_events_of_a_source_with_a_required_route_have_waited() {
     const WEEK: Duration = Duration::from_secs(7 * 24 * 3_600);
     for (class, expected_count) in [("marketing", 0), ("receipt", 1)] {
         let broker = RedisServer::start_default();

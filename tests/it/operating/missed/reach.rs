@@ -48,7 +48,7 @@ fn one_channel_reaches_a_person_and_the_others_are_listed_with_a_reason() {
 }
 
 #[test]
-fn messages_that_expire_behind_a_rate_limit_are_reported() {
+fn slow_messages_that_expire_behind_a_rate_limit_are_reported() {
     for uses_topic in [false, true] {
         let site = Installation::new(
             "[channels.email]\nproviders = ['slow']\n[classes.receipt]\nexpiry = '2s'\n\

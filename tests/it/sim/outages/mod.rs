@@ -219,7 +219,7 @@ fn check_outage(traits: &Traits, failure: &Outcome, duration: Duration) -> Vec<S
 }
 
 #[test]
-fn every_provider_kind_rides_out_a_short_and_a_long_outage() {
+fn slow_every_provider_kind_rides_out_a_short_and_a_long_outage() {
     let (behaviours, mut failures) = (behaviours(), Vec::new());
     for (index, ((traits, failure), names)) in behaviours.iter().enumerate() {
         // By default, the long outage runs once with each failure, and with each adapter whose resends are held.
@@ -254,7 +254,7 @@ fn a_success_releases_the_waiting_resends_and_closes_the_circuit() {
 }
 
 #[test]
-fn each_of_several_nodes_parks_only_its_own_trials() {
+fn slow_each_of_several_nodes_parks_only_its_own_trials() {
     for (duration, max_parked) in [(30 * SECOND, 0), (HOUR, 3 * TRIALS_IN_AN_HOUR)] {
         let mut scenario = Scenario::new(&plain_traits(), vec![down_for(duration, server_error())]);
         scenario.node_count = 3;
@@ -315,7 +315,7 @@ fn successes_at_other_chat_urls_do_not_release_the_resends_of_a_failing_one() {
 }
 
 #[test]
-fn a_slow_chat_url_delays_no_other() {
+fn slow_a_slow_chat_url_delays_no_other() {
     let timeout = Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::TimedOutAfter) };
     for class in ["security", "receipt", "marketing"] {
         let scenario = Scenario::new(&chat_traits(), vec![one_address_fails(10 * MINUTE, timeout.clone())]);

@@ -10,7 +10,7 @@ fn one_trigger(node_count: usize) -> WorkflowPlan {
 }
 
 #[test]
-fn a_crash_or_a_lost_reply_at_any_store_call_neither_strands_nor_repeats_the_run() {
+fn slow_a_crash_or_a_lost_reply_at_any_store_call_neither_strands_nor_repeats_the_run() {
     let plan = one_trigger(1);
     let with_fan_out = WorkflowPlan { can_lease_at_creation: false, ..plan.clone() };
     assert!(list_interruption_points(plan.clone()).len() < list_interruption_points(with_fan_out).len());

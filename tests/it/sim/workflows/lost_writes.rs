@@ -40,7 +40,7 @@ fn losing_accepts(seconds: u64) -> TwoStorePlan {
 }
 
 #[test]
-fn a_failover_and_a_crash_of_the_record_store_violate_no_guarantee() {
+fn slow_a_failover_and_a_crash_of_the_record_store_violate_no_guarantee() {
     let postgres = PostgresServer::start();
     for seed in crate::sim::seeds(sized(10, 60)) {
         let mut plan = random_plan(seed, None);
@@ -53,7 +53,7 @@ fn a_failover_and_a_crash_of_the_record_store_violate_no_guarantee() {
 }
 
 #[test]
-fn a_lost_notification_is_replaced_even_if_its_step_is_recorded_after_the_failover() {
+fn slow_a_lost_notification_is_replaced_even_if_its_step_is_recorded_after_the_failover() {
     // Only the final check can find the step of a worker that stalls after its accept.
     interrupt_at_each_store_call(&one_trigger(losing_accepts(1)), Interruption::Stall, |oracle| {
         assert_eq!(oracle.messages.len(), 2);
@@ -62,7 +62,7 @@ fn a_lost_notification_is_replaced_even_if_its_step_is_recorded_after_the_failov
 
 /// No facts are replayed here, so cancellations may be lost, and batches may close with other items.
 #[test]
-fn a_record_store_that_loses_writes_repeats_no_step_outside_a_batch() {
+fn slow_a_record_store_that_loses_writes_repeats_no_step_outside_a_batch() {
     let mut message_count = 0;
     for seed in crate::sim::seeds(sized(6, 60)) {
         let mut plan = random_plan(seed, None);

@@ -110,7 +110,7 @@ fn random_faults_violate_no_workflow_guarantee() {
 }
 
 #[test]
-fn concurrent_joins_of_a_batch_violate_no_guarantee() {
+fn slow_concurrent_joins_of_a_batch_violate_no_guarantee() {
     for seed in 0..12 {
         simulate(WorkflowPlan::concurrent_joins(seed, None), |oracle| {
             assert_no_violations(oracle, &format!("seed {seed}"))
@@ -151,7 +151,7 @@ fn the_same_seed_reproduces_the_same_workflow_run() {
 }
 
 #[test]
-fn a_worker_killed_at_any_store_call_strands_no_run_and_repeats_no_send() {
+fn slow_a_worker_killed_at_any_store_call_strands_no_run_and_repeats_no_send() {
     let reminder = PlannedTrigger { kind: WorkflowKind::Reminder, ..PlannedTrigger::large("reminder", TRIGGER_TIME) };
     let mut run_count = 0;
     interrupt_at_each_store_call(&WorkflowPlan::new(1, 1, vec![reminder]), Interruption::Crash, |oracle| {
@@ -162,13 +162,13 @@ fn a_worker_killed_at_any_store_call_strands_no_run_and_repeats_no_send() {
 }
 
 #[test]
-fn a_lost_write_or_reply_at_any_step_leaves_no_delayed_run_waiting() {
+fn slow_a_lost_write_or_reply_at_any_step_leaves_no_delayed_run_waiting() {
     let plan = WorkflowPlan::new(2, 1, vec![PlannedTrigger::new("comment", TRIGGER_TIME)]);
     interrupt_at_each_store_call(&plan, Interruption::Error, |oracle| assert_eq!(oracle.messages.len(), 2));
 }
 
 #[test]
-fn a_worker_that_stalls_at_any_store_call_repeats_nothing_that_another_node_did() {
+fn slow_a_worker_that_stalls_at_any_store_call_repeats_nothing_that_another_node_did() {
     let plan = WorkflowPlan::new(3, 2, ["a", "b"].map(|key| PlannedTrigger::new(key, TRIGGER_TIME)).into());
     interrupt_at_each_store_call(&plan, Interruption::Stall, |_| {});
 }
@@ -189,7 +189,7 @@ fn a_stalled_worker_sends_nothing_for_a_run_that_another_node_stopped() {
 }
 
 #[test]
-fn a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_yet() {
+fn slow_a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_yet() {
     let trigger = PlannedTrigger::large("comment", TRIGGER_TIME);
     let mut run_counts = BTreeSet::new();
     let cancel = PlannedCancel { kind: WorkflowKind::Comment, document: 0, recipient: None, at: None };
@@ -202,7 +202,7 @@ fn a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_ye
 }
 
 #[test]
-fn a_run_cancelled_during_a_step_records_what_it_has_sent() {
+fn slow_a_run_cancelled_during_a_step_records_what_it_has_sent() {
     let cancel = PlannedCancel { kind: WorkflowKind::Comment, document: 0, recipient: None, at: None };
     let plan =
         WorkflowPlan { cancels: vec![cancel], ..WorkflowPlan::new(7, 2, vec![PlannedTrigger::new("a", TRIGGER_TIME)]) };

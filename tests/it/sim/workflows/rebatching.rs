@@ -91,7 +91,7 @@ fn check_item(oracle: &Oracle<'_>, plan: &WorkflowPlan, trigger: &PlannedTrigger
 }
 
 #[test]
-fn random_faults_and_changes_lose_and_double_no_item() {
+fn slow_random_faults_and_changes_lose_and_double_no_item() {
     let mut runs = Vec::new();
     let seeds = crate::sim::seeds(sized(10, 60));
     for seed in seeds.clone() {
@@ -115,7 +115,7 @@ fn random_faults_and_changes_lose_and_double_no_item() {
 }
 
 #[test]
-fn a_frequency_that_changes_during_a_crash_at_any_store_call_loses_and_doubles_no_item() {
+fn slow_a_frequency_that_changes_during_a_crash_at_any_store_call_loses_and_doubles_no_item() {
     let plan = WorkflowPlan::new(8, 1, ["a", "b"].map(|key| PlannedTrigger::new(key, TRIGGER_TIME)).into());
     for (before, after) in [(Frequency::Instant, Frequency::Daily), (Frequency::Daily, Frequency::Instant)] {
         let initial = (Some(Duration::ZERO), before);

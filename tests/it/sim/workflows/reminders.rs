@@ -100,7 +100,7 @@ fn simulate(plan: WorkflowPlan, description: &str) -> usize {
 }
 
 #[test]
-fn the_latest_booking_alone_is_reminded_under_random_faults() {
+fn slow_the_latest_booking_alone_is_reminded_under_random_faults() {
     for seed in crate::sim::seeds(sized(16, 60)) {
         let outage =
             TwoStorePlan { record_outage: Duration::from_secs(1)..Duration::from_secs(4), ..TwoStorePlan::default() };
@@ -116,7 +116,7 @@ fn the_latest_booking_alone_is_reminded_under_random_faults() {
 }
 
 #[test]
-fn the_latest_booking_alone_is_reminded_after_a_crash_at_any_store_call() {
+fn slow_the_latest_booking_alone_is_reminded_after_a_crash_at_any_store_call() {
     let plan = WorkflowPlan::new(0, 1, triggers(&[100, 1_000]));
     for point in (1..=simulate(plan.clone(), "no crash")).step_by(sized(7, 1)) {
         let plan = WorkflowPlan { interruption: Some((point, Interruption::Crash)), ..plan.clone() };

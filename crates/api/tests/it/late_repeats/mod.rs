@@ -115,7 +115,7 @@ async fn observe(player: &Player, reads: &[&str]) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn a_later_change_survives_the_repeat_of_every_write() {
+async fn slow_a_later_change_survives_the_repeat_of_every_write() {
     let sections = read_sections();
     let document = serde_json::to_value(belfry_api::document()).unwrap();
     let mut failures = Vec::new();

@@ -112,7 +112,7 @@ async fn check_row(stop: Stop) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn every_stop_holds_in_every_place() {
+async fn slow_every_stop_holds_in_every_place() {
     let mut failures = Vec::new();
     for &stop in Stop::ALL {
         failures.extend(tokio::spawn(check_row(stop)).await.unwrap_or_else(|_| vec![format!("{stop:?} panicked")]));

@@ -141,7 +141,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn upcoming_slots_match_the_reference_model(case in cases()) {
+    fn slow_upcoming_slots_match_the_reference_model(case in cases()) {
         let expected = case.slots(3);
         let actual: Vec<_> = case.recurrence.upcoming(case.now, expected.len()).into_iter().map(format_time).collect();
         prop_assert_eq!(actual, expected.iter().copied().map(format_time).collect::<Vec<_>>());

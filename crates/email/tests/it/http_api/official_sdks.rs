@@ -100,7 +100,7 @@ fn request_line_and_headers(request: &ApiRequest) -> (&str, Option<&str>, [Optio
 }
 
 #[tokio::test]
-async fn json_requests_equal_those_of_the_sdks() {
+async fn slow_json_requests_equal_those_of_the_sdks() {
     let outgoing = outgoing_email(full_email());
     for (case, script) in [(sendgrid(), SENDGRID), (postmark(), POSTMARK), (resend(), RESEND)] {
         let (belfry_request, official_request) =

@@ -30,7 +30,7 @@ async fn one_malformed_token_does_not_affect_the_others() {
 }
 
 #[tokio::test]
-async fn goaway_neither_loses_nor_duplicates_a_push() {
+async fn slow_goaway_neither_loses_nor_duplicates_a_push() {
     const PUSH_COUNT: u64 = 10_000;
     const STREAMS_BEFORE_GOAWAY: usize = 30;
     let fixture = ApnsFixture::with_options(|options| ApnsSimOptions {

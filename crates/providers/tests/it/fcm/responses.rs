@@ -59,7 +59,7 @@ async fn an_expired_lease_sends_nothing() {
 }
 
 #[tokio::test]
-async fn stalled_and_endless_responses_are_unknown_unless_the_status_is_a_rejection() {
+async fn slow_stalled_and_endless_responses_are_unknown_unless_the_status_is_a_rejection() {
     let actions = [
         (FcmAction::Stall, OutcomeKind::Unknown, ReasonCode::TimedOutAfter),
         (FcmAction::StallBody(200), OutcomeKind::Unknown, ReasonCode::CutAfter),

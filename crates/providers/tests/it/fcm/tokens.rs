@@ -172,7 +172,7 @@ async fn a_second_401_does_not_cause_a_retry_loop() {
 }
 
 #[tokio::test]
-async fn nothing_is_sent_when_the_token_fetch_fails() {
+async fn slow_nothing_is_sent_when_the_token_fetch_fails() {
     let respond = |status, body: &str| FcmAction::Respond(status, Vec::new(), body.to_owned());
     let invalid_token_body = r#"{"access_token":"line\nbreak","token_type":"Bearer"}"#;
     let cases = [

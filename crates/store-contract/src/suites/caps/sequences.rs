@@ -138,7 +138,7 @@ async fn in_memory_store_matches_the_model() {
 }
 
 #[tokio::test]
-async fn all_stores_match_the_model() {
+async fn slow_all_stores_match_the_model() {
     for seed in 100..105 {
         run_model_test(seed, 150, vec![in_memory(), in_a_file(), in_redis(), in_a_cluster()]).await;
     }

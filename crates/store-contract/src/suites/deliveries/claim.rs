@@ -23,7 +23,7 @@ on_every_record_store!(
     a_claim_has_no_inputs_once_the_content_is_purged;
     without history:
     // This test is slow, and finishes no record, so none would move to the history store.
-    fences_grow_over_ten_thousand_claims_under_a_frozen_clock,
+    slow_fences_grow_over_ten_thousand_claims_under_a_frozen_clock,
 );
 
 async fn claiming_sets_the_sending_state_and_a_fence(h: Harness) {
@@ -158,7 +158,7 @@ async fn the_same_nonce_from_another_worker_is_not_a_retry(h: Harness) {
     assert_ne!(first_claim.delivery.id, second_claim.delivery.id);
 }
 
-async fn fences_grow_over_ten_thousand_claims_under_a_frozen_clock(h: Harness) {
+async fn slow_fences_grow_over_ten_thousand_claims_under_a_frozen_clock(h: Harness) {
     for n in 0..2 {
         h.create(intent_for(&h, &format!("k{n}"), "acme", 50)).await;
     }

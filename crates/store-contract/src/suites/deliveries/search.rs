@@ -22,15 +22,15 @@ on_every_record_store!(
     a_phone_number_finds_an_sms_that_has_followed_a_profile,
     the_state_filter_uses_the_state_of_the_notification,
     search_never_returns_another_owners_notifications,
-    a_page_never_exceeds_its_limit_and_paging_ends,
-    a_rare_match_is_found_behind_many_non_matching_records,
+    heavy_a_page_never_exceeds_its_limit_and_paging_ends,
+    heavy_a_rare_match_is_found_behind_many_non_matching_records,
     a_phone_number_finds_the_latest_sms_of_each_owner,
     search_filters_by_template_version_and_accept_time,
     search_filters_by_brand_and_category,
     search_by_ids_returns_them_in_the_given_order;
     without history:
     // This test asserts where a live store's scan stops. Postgres has its own test for that.
-    search_scan_is_bounded_and_stops_a_day_before_the_time_range,
+    heavy_search_scan_is_bounded_and_stops_a_day_before_the_time_range,
 );
 
 fn record_ids(records: &[belfry_domain::notification::NotificationRecord]) -> Vec<NotificationId> {
@@ -235,7 +235,7 @@ async fn search_never_returns_another_owners_notifications(h: Harness) {
     }
 }
 
-async fn a_page_never_exceeds_its_limit_and_paging_ends(h: Harness) {
+async fn heavy_a_page_never_exceeds_its_limit_and_paging_ends(h: Harness) {
     let batch: Vec<_> = (0..120).map(|n| intent(&h, &format!("k{n}"))).collect();
     h.accept_batch(batch).await;
     for limit in [1, 40, 60, 100] {
@@ -248,7 +248,7 @@ async fn a_page_never_exceeds_its_limit_and_paging_ends(h: Harness) {
     assert_eq!((page.records.len(), page.next_cursor), (0, None));
 }
 
-async fn a_rare_match_is_found_behind_many_non_matching_records(h: Harness) {
+async fn heavy_a_rare_match_is_found_behind_many_non_matching_records(h: Harness) {
     let mut rare_intent = with_template(intent(&h, "rare"), "v1");
     rare_intent.notification.brand = Some("north".into());
     rare_intent.notification.workflow = Some(Box::new(WorkflowOrigin {
@@ -339,7 +339,7 @@ async fn search_by_ids_returns_them_in_the_given_order(h: Harness) {
     assert_eq!(search_all(&h, SearchQuery { ids: Some(all_ids.clone()), ..query_all(acme()) }).await, all_ids);
 }
 
-async fn search_scan_is_bounded_and_stops_a_day_before_the_time_range(h: Harness) {
+async fn heavy_search_scan_is_bounded_and_stops_a_day_before_the_time_range(h: Harness) {
     const DAY_MS: i64 = 86_400_000;
     let start = h.now();
     let mut oldest_intent = intent(&h, "first");

@@ -311,7 +311,7 @@ proptest! {
     #![proptest_config(Config { cases: sized(100, 400), rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn in_memory_store_matches_the_model(ops in ops_strategy(80)) {
+    fn slow_in_memory_store_matches_the_model(ops in ops_strategy(80)) {
         run_sequence(&ops, in_memory);
     }
 }
@@ -320,7 +320,7 @@ proptest! {
     #![proptest_config(Config { cases: 24, rng_seed: RngSeed::Fixed(2), failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn all_stores_match_the_model(ops in ops_strategy(80)) {
+    fn slow_all_stores_match_the_model(ops in ops_strategy(80)) {
         run_sequence(&ops, in_memory);
         run_sequence(&ops, in_a_file);
         run_sequence(&ops, in_one_shard);

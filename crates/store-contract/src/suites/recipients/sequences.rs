@@ -190,7 +190,7 @@ async fn in_memory_store_matches_the_model() {
 }
 
 #[tokio::test]
-async fn all_stores_match_the_model() {
+async fn slow_all_stores_match_the_model() {
     for seed in 100..110 {
         run_sequence(seed, 100, vec![in_memory(), in_a_file(), in_redis(), in_a_cluster()]).await;
     }

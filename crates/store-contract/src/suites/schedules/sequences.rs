@@ -52,7 +52,7 @@ fn random_schedule(rng: &mut SplitMix64, name: &str) -> Option<Schedule> {
 }
 
 #[tokio::test]
-async fn all_stores_match_the_model() {
+async fn slow_all_stores_match_the_model() {
     for seed in 0..4 {
         let stores = [in_memory(), in_a_file(), in_redis(), in_a_cluster()];
         let (mut rng, mut model) = (SplitMix64(seed), Model::default());

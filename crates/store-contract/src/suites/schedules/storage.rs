@@ -109,7 +109,7 @@ async fn paging_returns_each_schedule_once_in_name_order(h: Harness) {
 }
 
 #[tokio::test]
-async fn the_number_of_schedules_per_owner_is_limited() {
+async fn slow_the_number_of_schedules_per_owner_is_limited() {
     for h in [in_memory(), in_redis()] {
         let create = |index: usize| {
             let (h, new_schedule) = (&h, schedule(&format!("s{index}"), 5));

@@ -58,7 +58,7 @@ fn put_in_model(model: &mut Model, owner: &Owner, entry: &SuppressionEntry) -> P
 }
 
 #[tokio::test]
-async fn all_stores_match_the_model() {
+async fn slow_all_stores_match_the_model() {
     let (mut refused_count, mut max_entries) = (0, 0);
     for seed in 0..sized(2, 4) {
         let stores = [in_memory(), in_a_file(), in_redis(), in_a_cluster()];
