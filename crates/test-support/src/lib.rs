@@ -9,6 +9,7 @@ pub mod broker;
 pub mod clock;
 pub mod fcm_sim;
 pub mod fetch;
+pub mod golden;
 pub mod guarantees;
 pub mod http_stub;
 pub mod mail;

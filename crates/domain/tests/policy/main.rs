@@ -16,6 +16,8 @@ mod deferral;
 mod diagram;
 mod escalation;
 mod fixtures;
+// Included by path, so that testing this crate does not build the servers and mocks of `belfry-test-support`.
+#[path = "../../../test-support/src/golden.rs"]
 mod golden;
 mod inbox;
 mod login_codes;

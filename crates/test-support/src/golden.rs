@@ -5,7 +5,7 @@ use std::path::Path;
 
 /// Compares `generated` with the file at `path`, relative to the workspace root.
 #[track_caller]
-pub(crate) fn assert_file(path: &str, generated: &str) {
+pub fn assert_file(path: &str, generated: &str) {
     let full_path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
     if std::env::var_os("UPDATE_DOCS").is_some() {
         fs::write(&full_path, generated).unwrap();
@@ -26,7 +26,7 @@ pub(crate) fn assert_file(path: &str, generated: &str) {
 
 /// Compares or updates the section between two marker lines in the file at `path`.
 #[track_caller]
-pub(crate) fn assert_section(path: &str, name: &str, generated: &str) {
+pub fn assert_section(path: &str, name: &str, generated: &str) {
     let full_path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
     let text = fs::read_to_string(&full_path).unwrap();
     let (begin, end) = (format!("<!-- {name}: made from the code -->\n"), format!("<!-- {name}: end -->\n"));
