@@ -1,13 +1,18 @@
-//! Golden files: generated text that is checked in. Tests compare against it, or rewrite it when `UPDATE_DOCS=1`.
+//! Golden files: generated text that is checked in. Tests compare against it, or rewrite it when `INSTA_UPDATE=always`.
 
 use std::fs;
 use std::path::Path;
+
+/// Whether tests should rewrite their files. The variable is insta's, so one setting also updates its snapshots.
+pub fn is_updating() -> bool {
+    matches!(std::env::var("INSTA_UPDATE").as_deref(), Ok("always" | "1" | "force"))
+}
 
 /// Compares `generated` with the file at `path`, relative to the workspace root.
 #[track_caller]
 pub fn assert_file(path: &str, generated: &str) {
     let full_path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
-    if std::env::var_os("UPDATE_DOCS").is_some() {
+    if is_updating() {
         fs::write(&full_path, generated).unwrap();
         return;
     }
@@ -17,8 +22,8 @@ pub fn assert_file(path: &str, generated: &str) {
     }
     let first_difference = stored.lines().zip(generated.lines()).find(|(stored, generated)| stored != generated);
     panic!(
-        "{path} is out of date; review the difference and rerun with UPDATE_DOCS=1\n{} lines stored, {} generated; \
-         first difference: {first_difference:?}",
+        "{path} is out of date; review the difference and rerun with INSTA_UPDATE=always\n{} lines stored, \
+         {} generated; first difference: {first_difference:?}",
         stored.lines().count(),
         generated.lines().count(),
     );

@@ -1,5 +1,5 @@
 //! Access to `docs/guarantees.md`. The simulation sweep generates its first half, and the tests with real processes
-//! generate the second. Each compares its half with the file, or rewrites it if `UPDATE_DOCS=1`.
+//! generate the second. Each compares its half with the file, or rewrites it if `INSTA_UPDATE=always`.
 
 use std::fs::{self, File};
 
@@ -16,15 +16,15 @@ fn read_halves() -> [String; 2] {
 
 /// Whether generated text should be written to the file, which shows only full-size runs.
 pub fn is_updating() -> bool {
-    std::env::var_os("UPDATE_DOCS").is_some() && crate::size::is_full_size()
+    crate::golden::is_updating() && crate::size::is_full_size()
 }
 
-/// Returns the first half, after regenerating it with `generate` if `UPDATE_DOCS` is set.
+/// Returns the first half, after regenerating it with `generate` if [`is_updating`].
 pub fn first_half(generate: impl FnOnce() -> String) -> String {
     update_and_read(|[first, _]| *first = generate())[0].clone()
 }
 
-/// Returns the second half, after applying `edit` to it if `UPDATE_DOCS` is set.
+/// Returns the second half, after applying `edit` to it if [`is_updating`].
 pub fn second_half(edit: impl FnOnce(&str) -> String) -> String {
     update_and_read(|[_, second]| *second = edit(second))[1].clone()
 }

@@ -76,7 +76,7 @@ pub fn compare_with_docs(title: &str, result: Option<ReportRow>) {
     if is_full_size() {
         assert_eq!(
             documented_line, line,
-            "docs/guarantees.md does not match this run (set UPDATE_DOCS=1 to update it)"
+            "docs/guarantees.md does not match this run (set INSTA_UPDATE=always to update it)"
         );
     }
     assert!(matches_apart_from_size(&line, &documented_line), "docs/guarantees.md says: {documented_line}");

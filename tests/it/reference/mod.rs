@@ -5,12 +5,12 @@ use std::fmt::Write;
 
 use belfry::config::reference::{self, ConfigKey, Section};
 use belfry::config::{Config, ConfigSources, DEFAULTS};
+use belfry_test_support::golden;
 use toml::Value;
 
-const PAGE_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/configuration-reference.md");
 const PAGE_HEADER: &str = "# Configuration reference
 
-<!-- Generated from config/default.toml: UPDATE_DOCS=1 cargo test --test it reference:: -->
+<!-- Generated from config/default.toml: INSTA_UPDATE=always cargo test --test it reference:: -->
 
 This page lists every configuration key with its default. [Configuration](configuration.md) explains how to set keys in
 a file or through environment variables, and how they are validated.
@@ -85,14 +85,7 @@ fn the_reference_page_matches_the_defaults() {
     // Read from disk, so that a test binary built before the file changed can still regenerate the page.
     let defaults = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/config/default.toml")).unwrap();
     let page = render_page(&reference::parse(&defaults));
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::write(PAGE_PATH, &page).unwrap();
-    }
-    let committed_page = std::fs::read_to_string(PAGE_PATH).unwrap_or_default();
-    assert!(
-        committed_page == page,
-        "docs/configuration-reference.md is stale: UPDATE_DOCS=1 cargo test --test it reference::"
-    );
+    golden::assert_file("docs/configuration-reference.md", &page);
 }
 
 #[test]

@@ -123,6 +123,6 @@ fn a_crash_before_any_poll_violates_no_guarantee() {
     let documented_page = guarantees::first_half(|| page.clone());
     assert!(
         documented_page == page,
-        "docs/guarantees.md does not match the crash sweep; run with UPDATE_DOCS=1\n{page}"
+        "docs/guarantees.md does not match the crash sweep; run with INSTA_UPDATE=always\n{page}"
     );
 }

@@ -1,14 +1,13 @@
 //! Checks that the OpenAPI document matches the code.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use belfry_api::document;
+use belfry_test_support::golden;
 use serde_json::{Value, json};
 
 use crate::test_app::*;
 
-/// `BELFRY_WRITE_SNAPSHOTS=1` rewrites the snapshot; review the difference in the commit.
 /// utoipa writes an object's extensions in random order.
 fn sort_extensions(json: &str) -> String {
     let is_extension = |line: &str| line.trim_start().starts_with("\"x-") && !line.ends_with(['{', '[']);
@@ -21,12 +20,7 @@ fn sort_extensions(json: &str) -> String {
 #[test]
 fn the_document_matches_the_snapshot() {
     let document = sort_extensions(&serde_json::to_string_pretty(&document()).unwrap());
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/openapi.json");
-    if std::env::var_os("BELFRY_WRITE_SNAPSHOTS").is_some() {
-        std::fs::write(&path, &document).unwrap();
-    }
-    let snapshot = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(snapshot == document, "docs/openapi.json is out of date; regenerate it with BELFRY_WRITE_SNAPSHOTS=1");
+    golden::assert_file("docs/openapi.json", &document);
 }
 
 #[tokio::test]

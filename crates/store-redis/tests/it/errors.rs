@@ -148,7 +148,7 @@ fn assert_known_error(code: &str, text: &str) {
     assert_eq!(classify(text).code(), code, "{text}");
     let is_known =
         known_errors().iter().any(|(_, known_text)| strip_hashes_and_ports(known_text) == strip_hashes_and_ports(text));
-    if !is_known && std::env::var_os("BELFRY_WRITE_SNAPSHOTS").is_some() {
+    if !is_known && belfry_test_support::golden::is_updating() {
         let mut file = fs::File::options().append(true).open(ERROR_TEXTS_FILE).unwrap();
         return file.write_all(format!("{code}\t{text}\n").as_bytes()).unwrap();
     }
