@@ -1,5 +1,5 @@
 // Shows adjacent code blocks in different languages as tabs. The Markdown needs no markup for this, so the pages also
-// read well on GitHub. `scripts/build-book-tabs` compiles this file.
+// read well on GitHub. `scripts/generate/book-tabs` compiles this file.
 
 /** The tab's title for each language of a code block. A shell block counts only if it starts with `curl`. */
 const TITLES: Record<string, string> = {

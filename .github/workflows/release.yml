@@ -44,7 +44,7 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/debian
       - run: docker exec debian scripts/prepare
-      - run: docker exec --env GH_TOKEN --env GH_REPO debian scripts/previous-release /target/previous/belfry
+      - run: docker exec --env GH_TOKEN --env GH_REPO debian scripts/release/previous-release /target/previous/belfry
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
@@ -62,10 +62,10 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian
-      # The container has the compilers. scripts/check-package also needs these two, but none of the test servers.
+      # The container has the compilers. scripts/check/package also needs these two, but none of the test servers.
       - run: docker exec debian sh -c 'apt-get update && apt-get install -y --no-install-recommends shellcheck systemd'
       - run: docker exec debian scripts/package --out dist
-      - run: docker exec debian scripts/check-package /target/release/belfry
+      - run: docker exec debian scripts/check/package /target/release/belfry
       - uses: actions/upload-artifact@v6
         with:
           name: packages-${{ matrix.arch }}
@@ -80,7 +80,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian
-      - run: docker exec debian scripts/package-clients dist
+      - run: docker exec debian scripts/release/package-clients dist
       - run: docker exec debian sh -c 'cd dist && sha256sum belfry* >SHA256SUMS'
       - uses: actions/upload-artifact@v6
         with:
@@ -102,7 +102,7 @@ jobs:
       # The label links the published image to this repository.
       - name: Build and check the image
         run: |
-          sudo BUILDAH_ISOLATION=chroot scripts/check-image \
+          sudo BUILDAH_ISOLATION=chroot scripts/check/image \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           sudo buildah push localhost/belfry docker-archive:image.tar:localhost/belfry:latest
           sudo chown "$USER" image.tar

@@ -11,7 +11,7 @@ use crate::email_api_sink::{EmailApiSink, RESEND};
 use crate::installation::Installation;
 use crate::stores::StoreKind;
 
-const RUN_VALGRIND: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/run-valgrind");
+const RUN_VALGRIND: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/support/run-valgrind");
 
 #[derive(Clone)]
 pub(crate) struct Program {

@@ -1,4 +1,4 @@
-// Starts Scalar's API reference on this server's OpenAPI document. After a change, run scripts/build-api-reference.
+// Starts Scalar's API reference on this server's OpenAPI document. After a change, run scripts/generate/api-reference.
 
 interface Operation {
   "x-order"?: number;

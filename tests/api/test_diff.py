@@ -1,4 +1,4 @@
-"""Changes planted in the real document: scripts/api-diff finds those that break callers, and no others."""
+"""Changes planted in the real document: scripts/check/api-diff finds those that break callers, and no others."""
 
 import json
 import runpy
@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-SCRIPT = runpy.run_path(str(ROOT / "scripts/api-diff"))
+SCRIPT = runpy.run_path(str(ROOT / "scripts/check/api-diff"))
 DOCUMENT = json.loads((ROOT / "docs/openapi.json").read_text(encoding="utf-8"))
 # Three calls are enough to plant in, and quick.
 DOCUMENT["paths"] = {path: DOCUMENT["paths"][path] for path in ("/v1/notifications", "/v1/outbox", "/livez")}
@@ -99,7 +99,7 @@ class Planted(unittest.TestCase):
         with tempfile.NamedTemporaryFile("w") as file:
             json.dump(planted("paths /v1/outbox", GONE), file)
             file.flush()
-            done = subprocess.run([ROOT / "scripts/api-diff", ROOT / "tests/api/baseline.json", file.name], capture_output=True)
+            done = subprocess.run([ROOT / "scripts/check/api-diff", ROOT / "tests/api/baseline.json", file.name], capture_output=True)
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"GET /v1/outbox: was removed", done.stderr)
 

@@ -1,8 +1,8 @@
 //! Compatibility with earlier releases: their stores still work, and their public names still exist.
 //! `newer_records` covers the other direction.
 //!
-//! Each folder in `fixtures/` was written by `scripts/record-compat` with the release it is named after. Do not edit
-//! or re-record one to make a test pass. The tests use only the built program (or `BELFRY_TEST_PROGRAM`), and need
+//! Each folder in `fixtures/` was written by `scripts/release/record-compat` with the release it is named after. Do not
+//! edit or re-record one to make a test pass. The tests use only the built program (or `BELFRY_TEST_PROGRAM`), and need
 //! `redis-server`, Postgres, libfaketime and `BELFRY_TEST_NODE_MODULES`.
 
 #![expect(clippy::unwrap_used, reason = "tests fail by panicking")]

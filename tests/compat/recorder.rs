@@ -1,4 +1,4 @@
-//! Writes the fixture of a release. Run by `scripts/record-compat`.
+//! Writes the fixture of a release. Run by `scripts/release/record-compat`.
 
 use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
@@ -11,13 +11,13 @@ use crate::{
 };
 
 fn new_fixture() -> Fixture {
-    let fixture = Fixture::for_version(&env_var("BELFRY_RECORD_VERSION").expect("run scripts/record-compat"));
+    let fixture = Fixture::for_version(&env_var("BELFRY_RECORD_VERSION").expect("run scripts/release/record-compat"));
     std::fs::create_dir_all(&fixture.directory).unwrap();
     fixture
 }
 
 #[test]
-#[ignore = "writes a fixture; run by scripts/record-compat"]
+#[ignore = "writes a fixture; run by scripts/release/record-compat"]
 fn record_names() {
     let fixture = new_fixture();
     assert!(!fixture.directory.join(commands::SNAPSHOT).exists(), "this version is already recorded");
@@ -30,7 +30,7 @@ fn record_names() {
 }
 
 #[test]
-#[ignore = "writes a fixture; run by scripts/record-compat"]
+#[ignore = "writes a fixture; run by scripts/release/record-compat"]
 fn record_stores() {
     let fixture = new_fixture();
     assert!(!fixture.inputs().exists(), "this version is already recorded");

@@ -1,4 +1,4 @@
-// Tests the example app. scripts/check-example runs this in the built app's folder. Argument: a folder for pictures.
+// Tests the example app. scripts/check/example runs this in the built app's folder. Argument: a folder for pictures.
 const assert = require("node:assert/strict");
 const { chromium } = require("playwright-core");
 const { App, TIMEOUT_MS, USERS } = require("./app.cjs");

@@ -1,5 +1,5 @@
 // Clicks random switches on the hosted page and in React, and checks that Belfry then sends exactly what they show.
-// scripts/check-example runs this where the packed React package is installed. Argument: a folder for pictures.
+// scripts/check/example runs this where the packed React package is installed. Argument: a folder for pictures.
 // BELFRY_SCREENS_SEED selects other clicks.
 const assert = require("node:assert/strict");
 const { createHash } = require("node:crypto");

@@ -1,5 +1,5 @@
 // Opens more tabs than a browser has HTTP/1.1 connections to Belfry, with inbox.js, React and the dashboard.
-// scripts/check-example runs this where the packed React package is installed.
+// scripts/check/example runs this where the packed React package is installed.
 const assert = require("node:assert/strict");
 const { once } = require("node:events");
 const { createServer } = require("node:http");

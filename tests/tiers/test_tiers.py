@@ -1,10 +1,10 @@
-"""Planted mistakes that scripts/test-tiers must find."""
+"""Planted mistakes that scripts/support/test-tiers must find."""
 
 import runpy
 import unittest
 from pathlib import Path
 
-SCRIPT = runpy.run_path(str(Path(__file__).resolve().parents[2] / "scripts/test-tiers"))
+SCRIPT = runpy.run_path(str(Path(__file__).resolve().parents[2] / "scripts/support/test-tiers"))
 SCRIPT["GROUPS"].clear()
 SCRIPT["GROUPS"]["crash"] = {"slow_modules": ["kill"]}
 SCRIPT["TIERS"]["ignored"] = ["upgrade"]

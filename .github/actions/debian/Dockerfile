@@ -10,7 +10,8 @@ FROM rust:1.95-bookworm
 COPY --from=node /usr/local/bin/node /usr/local/bin/node
 COPY --from=node /usr/local/lib/node_modules/npm /opt/npm
 COPY --from=micromamba /bin/micromamba /usr/local/bin/micromamba
-# The checkout belongs to the runner's user, so Git would refuse to read it as root. scripts/previous-release uses gh.
+# The checkout belongs to the runner's user, so Git would refuse to read it as root.
+# scripts/release/previous-release uses gh.
 # hadolint ignore=DL3008
 RUN node /opt/npm/bin/npm-cli.js install --global npm@11 \
     && rustup component add clippy rustfmt \

@@ -85,7 +85,10 @@ impl Rounds {
 }
 
 pub(crate) fn ensure_bullmq_is_installed() -> Result<()> {
-    ensure!(target_dir().join("bench/node/api.js").exists(), "BullMQ is not installed; run scripts/prepare-bench");
+    ensure!(
+        target_dir().join("bench/node/api.js").exists(),
+        "BullMQ is not installed; run scripts/support/prepare-bench"
+    );
     Ok(())
 }
 

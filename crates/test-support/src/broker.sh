@@ -15,7 +15,7 @@ export RABBITMQ_MNESIA_BASE="$PWD/db" RABBITMQ_LOG_BASE="$PWD" RABBITMQ_CONFIG_F
 export RABBITMQ_ENABLED_PLUGINS_FILE="$PWD/plugins" RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS='+sbwt none +sbwtdcpu none +sbwtdio none'
 shift 6
 
-require() { [ -e "$tools/$1" ] || { echo "$1 is missing: run scripts/prepare --brokers, and source scripts/test-env" >&2 && exit 1; }; }
+require() { [ -e "$tools/$1" ] || { echo "$1 is missing: run scripts/prepare --brokers, and source scripts/support/test-env" >&2 && exit 1; }; }
 queue_arguments='{}'
 case "$kind" in
   kafka4) require kafka ;;

@@ -1,6 +1,6 @@
 // Prints what callers can use of the TypeScript SDK and the React package in the current directory: exports, their
 // members, each number of arguments that a function accepts, and the members of arguments and results.
-// Types generated from the OpenAPI document are left to scripts/api-diff.
+// Types generated from the OpenAPI document are left to scripts/check/api-diff.
 
 import { createRequire } from "node:module";
 

@@ -15,7 +15,7 @@ fn assert_client_tests_pass(language: &str) {
     eu.store_reminder_workflow();
     let standalone = TestRegion::start(WEBHOOK_CONFIG);
     standalone.store_reminder_workflow();
-    let output = Command::new(Path::new(ROOT).join("scripts/check-client"))
+    let output = Command::new(Path::new(ROOT).join("scripts/check/client"))
         .arg(language)
         .envs([
             ("BELFRY_TEST_URL", eu.url.as_str()),

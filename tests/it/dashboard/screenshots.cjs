@@ -1,4 +1,4 @@
-// Takes the screenshots that the README and the manual show. scripts/screenshots runs it.
+// Takes the screenshots that the README and the manual show. scripts/generate/screenshots runs it.
 const { execFile } = require("node:child_process");
 const { once } = require("node:events");
 const { readFileSync } = require("node:fs");

@@ -27,7 +27,7 @@ struct Keycloak {
 
 fn programs_dir() -> PathBuf {
     let dir = Path::new(&std::env::var("BELFRY_TEST_TOOLS").unwrap_or_default()).join("keycloak/bin");
-    assert!(dir.exists(), "Keycloak is missing: run scripts/prepare --network, and source scripts/test-env");
+    assert!(dir.exists(), "Keycloak is missing: run scripts/prepare --network, and source scripts/support/test-env");
     dir
 }
 
