@@ -1,5 +1,5 @@
 //! Runs the examples in the README and the guides against the built binary, and loads every TOML example as
-//! configuration. CONTRIBUTING.md describes how to write an example.
+//! configuration. docs/contributing/examples.md describes how to write an example.
 
 mod config;
 pub(crate) mod markdown;
