@@ -55,6 +55,7 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::markers::Marker;
 use belfry_core::restored_work::hold_restored_work;
+use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_engine::Engine;
@@ -211,7 +212,12 @@ async fn start_node(
     restore_hold::init_last_loss(&stores, &vault, options.after_restore).await?;
     let watched_stores = stores.keep_facts(&config, vault.clone());
     let catalog = load_templates(&config)?;
-    let format = stores.init_format(&config, &vault, recorder.clone()).await?;
+    let found_format = stores.init_format(&config, &vault, startup_monitor.as_ref()).await?;
+    let format = FormatGate::new(stores.installation.clone(), config.store.keep_rollback, recorder.clone());
+    format.allows(StoreFormat::CURRENT).await?;
+    if let Some(history) = &stores.postgres_history {
+        history.follow_format(format.clone());
+    }
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
     let inboxes = stores.inboxes(format.clone(), vault.clone(), recorder.clone());
@@ -265,7 +271,8 @@ async fn start_node(
         components.live_config(loaded_config, provider_factory, address, &monitoring, store_warnings).await?;
     let (api_deps, workflows) = components.build_api_deps(&config, &live_config, &frontend.drain).await?;
     if let Some(stores) = watched_stores {
-        if options.after_restore {
+        // Releases before 0.4 did not record when they last ran.
+        if options.after_restore && found_format >= StoreFormat::V0_4 {
             stores.record_outage(&components).await?;
         }
         stores.start(&components, workflows.clone());

@@ -7,7 +7,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::history::HistoryStore as _;
 use belfry_core::ports::markers::Marker;
 use belfry_core::ports::raw::Collection;
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_store_postgres::PostgresHistory;
 
 use super::Stores;
@@ -45,7 +44,7 @@ impl Stores {
                 return Ok(header.markers.iter().any(|marker| marker.starts_with(Marker::RecordsInHistory.name())));
             }
         }
-        Ok(is_new && !config.store.keep_rollback)
+        Ok(is_new)
     }
 
     /// Fails if this configuration would not find the store's records, or a copy has marked the store. Writes nothing.
@@ -56,12 +55,6 @@ impl Stores {
                 "history.records is false, but this store keeps its workflow runs and inboxes in the history database. \
                  Set history.url and history.records = true. To move the store, {HOW_TO_MOVE}"
             ),
-            (true, false)
-                if config.store.keep_rollback
-                    && StoreFormat::from_markers(&self.installation.get_markers().await?) < StoreFormat::V0_3 =>
-            {
-                bail!("history.records needs store format 0.3: {}", FormatBlocker::KeepRollback.message())
-            }
             (true, false) => ensure!(
                 self.has_none(Collection::Records).await?,
                 "history.records is true, but workflow runs or inboxes are still in the live store. Set it to false, \

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use belfry_admin::heartbeat::{oldest_node_format, running_nodes};
+use belfry_admin::heartbeat::{find_older_node, oldest_node_format, running_nodes};
 use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::{NoopTelemetry, TelemetrySink};
+use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
+use belfry_core::observe::{NoopTelemetry, TelemetryEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
 
@@ -13,28 +14,57 @@ use super::components::open_vault;
 use crate::config::Config;
 
 impl Stores {
-    /// A new installation has no version to roll back to. Must run before this node stores its templates.
+    /// Waits until the store has at least [`StoreFormat::OLDEST_WRITTEN`], and returns the format that it had. Must run
+    /// after any restore, and before this node stores anything that an older release could not read.
     pub(super) async fn init_format(
         &self,
         config: &Config,
         vault: &Vault,
-        telemetry: Arc<dyn TelemetrySink>,
-    ) -> Result<Arc<FormatGate>, StoreError> {
-        if !config.store.keep_rollback
-            && self.is_empty().await?
-            && running_nodes(vault, self.clock.now()).await?.is_empty()
-        {
-            StoreFormat::initialize(&*self.installation).await?;
+        listener: &dyn StoreHealthListener,
+    ) -> Result<StoreFormat, StoreError> {
+        let mut has_logged_blocker = false;
+        loop {
+            let reason = match self.try_init_format(config, vault, listener).await {
+                Ok(Ok(found)) => return Ok(found),
+                Ok(Err(node)) => {
+                    if !std::mem::replace(&mut has_logged_blocker, true) {
+                        let event =
+                            TelemetryEvent::FormatBlocked { feature: "starting", blocker: FormatBlocker::OlderNode };
+                        listener.telemetry().record(&event);
+                    }
+                    format!("{node} runs an older release; stop every such node (see docs/older-versions.md)")
+                }
+                Err(error @ StoreError::Unavailable(_)) => error.to_string(),
+                Err(error) => return Err(error),
+            };
+            let reason = format!("the store must be raised to format {}: {reason}", StoreFormat::OLDEST_WRITTEN.name());
+            listener.report(StoreHealthEvent::WaitingForServers { reason });
+            self.sleep_before_retry().await;
         }
-        let format = FormatGate::new(self.installation.clone(), config.store.keep_rollback, telemetry);
-        if let Some(history) = &self.postgres_history {
-            history.follow_format(format.clone());
+    }
+
+    /// The inner error is the name of a running node that could not read the raised store.
+    async fn try_init_format(
+        &self,
+        config: &Config,
+        vault: &Vault,
+        listener: &dyn StoreHealthListener,
+    ) -> Result<Result<StoreFormat, String>, StoreError> {
+        let installation = &*self.installation;
+        // A new installation has no version to roll back to.
+        if self.is_empty().await? && running_nodes(vault, self.clock.now()).await?.is_empty() {
+            let format = if config.store.keep_rollback { StoreFormat::OLDEST_WRITTEN } else { StoreFormat::CURRENT };
+            format.initialize(installation).await?;
         }
-        // Receipts use what this node knows of the format, without reading the store. A full Redis must not stop the start.
-        match format.allows(StoreFormat::CURRENT).await {
-            Ok(_) | Err(StoreError::Unavailable(_)) => Ok(format),
-            Err(error) => Err(error),
+        let found = StoreFormat::from_markers(&installation.get_markers().await?);
+        if found < StoreFormat::OLDEST_WRITTEN {
+            if let Some(node) = find_older_node(vault, StoreFormat::OLDEST_WRITTEN, self.clock.now()).await? {
+                return Ok(Err(node));
+            }
+            StoreFormat::OLDEST_WRITTEN.write(installation).await?;
+            listener.telemetry().record(&TelemetryEvent::FormatRaised(StoreFormat::OLDEST_WRITTEN));
         }
+        Ok(Ok(found))
     }
 
     /// Gives the store the current format, or returns what blocks that.

@@ -9,7 +9,6 @@ use belfry_core::facts::{Fact, FactLog};
 use belfry_core::history_mark::DatabaseMark;
 use belfry_core::history_status::HistoryFault;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::system::SystemRng;
 use belfry_domain::UnixMs;
 use belfry_history::CombinedStore;
@@ -53,10 +52,9 @@ impl WatchedStores {
     /// After a restore of the live store, records when the last node stopped. Must run before the mark advances again.
     pub(super) async fn record_outage(&self, components: &AppComponents) -> Result<()> {
         let mark = self.history.guard(self.database.read_mark()).await?;
-        // Version 0.3 writes no marks, and on another server Postgres may have lost some.
+        // On another server, Postgres may have lost some marks.
         if self.records.is_some()
             && mark.written_by.as_ref() == Some(&mark.server)
-            && components.format.allows(StoreFormat::V0_4).await?
             && let Some(hold) = components.stores.holds.active_hold().await?
         {
             record_outage(&components.vault, hold, mark.at.plus(MAX_MARK_AGE)).await?;

@@ -13,6 +13,11 @@ use crate::records::Result;
 /// The value of [`Marker::Format4`] in a store that never had an older format.
 const SINCE_CREATION: &str = "new";
 
+/// Tells the operator of an older store what the next start does.
+pub const RAISE_NOTICE: &str = "`belfry serve` raises a store from before 0.7 to format 0.7, even with \
+    store.keep_rollback. That ends rollback to 0.6 and older, and turns on fixes that change what is sent. Back up \
+    first; see docs/older-versions.md#the-store-format-is-raised";
+
 /// What a store may hold, named after the first release that reads all of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StoreFormat {
@@ -25,6 +30,8 @@ pub enum StoreFormat {
 
 impl StoreFormat {
     pub const CURRENT: Self = Self::V0_7;
+    /// The previous release's format. A node raises an older store to it at its start, so nothing asks for less.
+    pub const OLDEST_WRITTEN: Self = Self::V0_7;
     pub const ALL: [Self; 5] = [Self::V0_2, Self::V0_3, Self::V0_4, Self::V0_5, Self::V0_7];
 
     #[must_use]
@@ -102,15 +109,15 @@ impl StoreFormat {
         }
     }
 
-    /// Gives an empty store the current format.
-    pub async fn initialize(installation: &dyn InstallationStore) -> Result<()> {
+    /// Gives an empty store this format.
+    pub async fn initialize(self, installation: &dyn InstallationStore) -> Result<()> {
         // Any other marker comes from an earlier start, or from a store that is being restored into this one.
         let is_new = installation.get_markers().await?.keys().all(|marker| *marker == Marker::RecordsInHistory);
         // Set first, because a node that starts at the same time takes any other marker for an earlier start's.
         if is_new {
             installation.set_marker(Marker::Format4, Some(SINCE_CREATION.into())).await?;
         }
-        Self::CURRENT.write(installation).await
+        self.write(installation).await
     }
 
     /// Gives the store this format without any check. After an interruption, [`FormatGate::allows`] completes it.

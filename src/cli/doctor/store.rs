@@ -1,7 +1,6 @@
 //! Checks the store's health, or reports why the store could not be opened.
 
-use belfry_api::health::OLDER_FORMAT_WARNING;
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
+use belfry_core::store_format::{RAISE_NOTICE, StoreFormat};
 
 use super::host::check_creatable;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
@@ -64,26 +63,23 @@ pub(super) async fn check_store(
         // Either a single node runs all roles, or the store was just reported as unavailable.
         Ok(None) | Err(_) => {}
     }
-    checks.extend(check_format(config, &stores).await.into_iter().flatten());
+    checks.extend(check_format(&stores).await.into_iter().flatten());
     checks.extend(memory::check_memory(config, &stores).await);
     checks.extend(history::check_moved_records(config, &stores).await);
     stores.close().await;
 }
 
-async fn check_format(config: &Config, stores: &Stores) -> Option<[CheckResult; 2]> {
+async fn check_format(stores: &Stores) -> Option<[CheckResult; 2]> {
     let format = StoreFormat::from_markers(&stores.installation.get_markers().await.ok()?);
-    Some(older_format_notes(config, &format.describe_waiting_features()?))
+    (format < StoreFormat::OLDEST_WRITTEN)
+        .then(|| older_format_notes(format!("the store has format {}", format.name())))
 }
 
-pub(super) fn older_format_notes(config: &Config, waiting_features: &str) -> [CheckResult; 2] {
-    let next_step = match config.store.keep_rollback {
-        true => FormatBlocker::KeepRollback.message(),
-        false => "their first use or `belfry store upgrade` raises it, once every node is upgraded",
-    };
+pub(super) fn older_format_notes(description: String) -> [CheckResult; 2] {
     [
-        CheckResult::new("store format", CheckVerdict::Note, format!("the store {OLDER_FORMAT_WARNING}")),
+        CheckResult::new("store format", CheckVerdict::Note, format!("the store has an older format. {RAISE_NOTICE}")),
         // Released scripts look for this name.
-        CheckResult::new("engagement", CheckVerdict::Note, format!("{waiting_features}: {next_step}")),
+        CheckResult::new("engagement", CheckVerdict::Note, description),
     ]
 }
 

@@ -64,8 +64,8 @@ fn slow_concurrent_changes_on_two_nodes_are_all_kept() {
 #[tokio::test]
 async fn a_store_stays_new_when_its_second_node_starts_during_the_first_ones_start() {
     let store = SqliteStore::in_memory(Arc::new(SystemClock));
-    StoreFormat::initialize(&*store).await.unwrap();
+    StoreFormat::CURRENT.initialize(&*store).await.unwrap();
     store.set_marker(Marker::InboxRecords, None).await.unwrap();
-    StoreFormat::initialize(&*store).await.unwrap();
+    StoreFormat::CURRENT.initialize(&*store).await.unwrap();
     assert!(!FormatGate::new(store, false, Arc::new(NoopTelemetry)).may_predate_0_4().await.unwrap());
 }
