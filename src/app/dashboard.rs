@@ -10,15 +10,14 @@ use belfry_admin::sso_claims::ClaimRules;
 use belfry_admin::{Admin, AdminDeps, NodeServices, StoreInfo};
 use belfry_api::key_format::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_core::message::RenderedContent;
+use belfry_core::observe::TelemetrySink as _;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
 use belfry_core::observe::outcome_counter::OutcomeTally;
-use belfry_core::observe::{TelemetryEvent, TelemetrySink as _};
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::renderer::{MessageRenderError, MessageRenderer};
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_core::system::SystemRng;
 use belfry_domain::Delivery;
 use belfry_service::render::Templates;
@@ -130,7 +129,6 @@ impl AppComponents {
         let admin = Admin::new(AdminDeps {
             node: self.node_name.clone(),
             roles: self.roles.to_string(),
-            format: self.format.clone(),
             store: StoreInfo { location, is_shared, durability: self.stores.durability.clone() },
             node_services,
             deliveries: self.stores.deliveries.clone(),
@@ -149,10 +147,6 @@ impl AppComponents {
         let catalog = self.template_catalog.borrow().clone();
         admin.announce_configuration(super::fingerprint(config, &catalog, &self.workflow_definitions.folder())).await;
         self.format.rollout().attach(Arc::<Admin>::downgrade(&admin));
-        if !self.format.all_nodes_support(StoreFormat::CURRENT) {
-            let feature = "everything that the older release lacks";
-            self.recorder.record(&TelemetryEvent::FormatBlocked { feature, blocker: FormatBlocker::OlderNode });
-        }
         self.supervisor.spawn("heartbeat", admin.clone(), Admin::run_heartbeats);
         self.supervisor.spawn("counters", admin.clone(), Admin::run_outcome_writer);
         admin

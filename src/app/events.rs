@@ -14,7 +14,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::{Connector, ReceivedMessage, SimulateReceiveFn, TransportError};
 use belfry_core::slack::connections::Connections;
-use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemClock, SystemRng};
 use belfry_sandbox::Sandbox;
 use belfry_service::dead_letters::worker::RedriveWorker;
@@ -239,7 +238,7 @@ pub async fn dry_run(
     let vault = components::open_vault(config, &stores).await?;
     let definitions = Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(config, false)?));
     let telemetry = Arc::new(Recorder::new(label_names(config), clock.clone()));
-    let inboxes = stores.inboxes(FormatGate::current(), vault.clone(), telemetry.clone());
+    let inboxes = stores.inboxes(vault.clone(), telemetry.clone());
     let Stores { deliveries, recipients, suppressions, preferences, digests, installation, outbox, .. } =
         stores.clone();
     let providers = ProviderFactory::new(config, outbox, inboxes, vault.clone(), clock.clone(), mpsc::channel(1).0);

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetrySink;
-use belfry_core::store_format::FormatGate;
 use belfry_inbox::{InboxDeps, Inboxes};
 use belfry_service::Services;
 
@@ -12,13 +11,8 @@ use super::components::AppComponents;
 use super::{Role, Stores};
 
 impl Stores {
-    pub(super) fn inboxes(
-        &self,
-        format: Arc<FormatGate>,
-        vault: Arc<Vault>,
-        telemetry: Arc<dyn TelemetrySink>,
-    ) -> Arc<Inboxes> {
-        Inboxes::new(InboxDeps { records: self.records.clone(), format, vault, clock: self.clock.clone(), telemetry })
+    pub(super) fn inboxes(&self, vault: Arc<Vault>, telemetry: Arc<dyn TelemetrySink>) -> Arc<Inboxes> {
+        Inboxes::new(InboxDeps { records: self.records.clone(), vault, clock: self.clock.clone(), telemetry })
     }
 }
 

@@ -215,12 +215,9 @@ async fn start_node(
     let found_format = stores.init_format(&config, &vault, startup_monitor.as_ref()).await?;
     let format = FormatGate::new(stores.installation.clone(), config.store.keep_rollback, recorder.clone());
     format.allows(StoreFormat::CURRENT).await?;
-    if let Some(history) = &stores.postgres_history {
-        history.follow_format(format.clone());
-    }
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
-    let inboxes = stores.inboxes(format.clone(), vault.clone(), recorder.clone());
+    let inboxes = stores.inboxes(vault.clone(), recorder.clone());
     let provider_factory = Arc::new(ProviderFactory::new(
         &config,
         stores.outbox.clone(),

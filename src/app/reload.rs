@@ -8,7 +8,6 @@ use belfry_admin::Admin;
 use belfry_admin::alerts::{AlertPlan, Alerts};
 use belfry_admin::heartbeat::NodeWarning;
 use belfry_admin::settings::{StoredEntry, StoredSettings};
-use belfry_api::health::OLDER_FORMAT_WARNING;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::network::{Network, Proxy};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink as _};
@@ -17,7 +16,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::due::Work;
 use belfry_core::ports::installation::InstallationStore;
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Pace;
 use belfry_engine::Engine;
@@ -143,7 +141,6 @@ pub(super) struct LiveConfig {
     pub is_new_store: bool,
     /// What was found when the store was opened.
     pub store_warnings: Vec<ConfigWarning>,
-    pub format: Arc<FormatGate>,
     pub outbox_uses: watch::Sender<OutboxUses>,
     /// These two are set as they start.
     pub admin: OnceLock<Arc<Admin>>,
@@ -250,14 +247,10 @@ impl LiveConfig {
     }
 
     async fn watch_warnings(&self, context: &WorkerContext) {
-        let mut format_warning = self.format_warning();
         let mut connection_warnings = self.connection_warnings();
         loop {
             context.sleep(POLL_INTERVAL).await;
             self.report_outbox_uses();
-            if format_warning.take_if(|_| self.format_warning().is_none()).is_some() {
-                self.report_warnings(&self.node_warnings());
-            }
             let previous = std::mem::replace(&mut connection_warnings, self.connection_warnings());
             if previous != connection_warnings {
                 let mut logged_warnings = self.node_warnings();
@@ -354,15 +347,7 @@ impl LiveConfig {
         let warnings = [config.warnings(), template_warnings(config, &catalog), workflow_warnings].concat();
         let file_limit_warning = SocketBudget::reserve(&config.http).warning(&config.http);
         let warnings = warnings.into_iter().chain(self.delivery_warnings()).chain(self.connection_warnings());
-        warnings.chain(file_limit_warning).chain(self.store_warnings.clone()).chain(self.format_warning()).collect()
-    }
-
-    fn format_warning(&self) -> Option<ConfigWarning> {
-        (!self.format.is_known_to_allow(StoreFormat::CURRENT)).then(|| ConfigWarning {
-            key: "store".into(),
-            message: OLDER_FORMAT_WARNING.into(),
-            is_serious: !self.current().config.store.keep_rollback,
-        })
+        warnings.chain(file_limit_warning).chain(self.store_warnings.clone()).collect()
     }
 
     /// Returns the warnings about messages and alerts that reach no provider, or would not after a restart.

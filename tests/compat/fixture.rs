@@ -21,6 +21,8 @@ pub type Names = BTreeSet<String>;
 
 pub struct Fixture {
     pub directory: PathBuf,
+    /// Whether its stores are opened with `store.keep_rollback`, and their first start is killed.
+    is_interrupted: bool,
 }
 
 impl Fixture {
@@ -29,7 +31,11 @@ impl Fixture {
     }
 
     pub fn for_version(version: &str) -> Self {
-        Self { directory: Self::root().join(version) }
+        Self { directory: Self::root().join(version), is_interrupted: false }
+    }
+
+    pub fn interrupted(self) -> Self {
+        Self { is_interrupted: true, ..self }
     }
 
     pub fn last_release() -> Self {
@@ -38,14 +44,15 @@ impl Fixture {
 
     pub fn fixtures() -> Vec<Self> {
         let entries = fs::read_dir(Self::root()).unwrap();
-        let all: Vec<Self> = entries.map(|entry| Self { directory: entry.unwrap().path() }).collect();
+        let all: Vec<Self> =
+            entries.map(|entry| Self { directory: entry.unwrap().path(), is_interrupted: false }).collect();
         assert!(!all.is_empty(), "there are no fixtures");
         all
     }
 
     /// The stores of a further scenario, which have their own directory.
     pub fn part(&self, directory: &str) -> Self {
-        Self { directory: self.directory.join(directory) }
+        Self { directory: self.directory.join(directory), ..*self }
     }
 
     /// The configuration and templates that the stores were recorded with.
@@ -59,7 +66,9 @@ impl Fixture {
 
     /// A stopped installation with a copy of the recorded store.
     pub fn open(&self, store: Store) -> Installation {
-        let installation = Installation::new(store, &self.inputs());
+        let mut installation = Installation::new(store, &self.inputs());
+        installation.keep_rollback = self.is_interrupted;
+        installation.kills_first_start = self.is_interrupted;
         let mut decoder = GzDecoder::new(File::open(self.path(store, "store.gz")).unwrap());
         io::copy(&mut decoder, &mut File::create(installation.store_file()).unwrap()).unwrap();
         if let Some(postgres) = &installation.postgres {

@@ -4,8 +4,10 @@ use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use belfry_test_support::postgres::PostgresServer;
+use belfry_test_support::wait::wait_elapsed;
 use jiff::Timestamp;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -50,6 +52,7 @@ pub struct Installation {
     pub program: Option<String>,
     /// Sets `store.keep_rollback`, unless `program` is set.
     pub keep_rollback: bool,
+    pub kills_first_start: bool,
     pub has_records_in_postgres: bool,
     /// Selects a second installation on the same Redis.
     pub other_shard_count: Option<u16>,
@@ -99,6 +102,7 @@ impl Installation {
             allow_loopback_receivers: false,
             program: None,
             keep_rollback: false,
+            kills_first_start: false,
             has_records_in_postgres: false,
             other_shard_count: None,
             redis_port: 0,
@@ -209,10 +213,34 @@ impl Installation {
         self.redis_port = self.start_redis(self.clock_offset_secs);
     }
 
-    pub fn start_server(&mut self, flags: &str) -> Api {
+    fn spawn_server(&self, flags: &str) -> ChildGuard {
         let mut command = self.command(&format!("serve --port 0 {flags}"));
         command.stdout(Stdio::null()).stderr(File::create(self.path("belfry.log")).unwrap());
-        let mut server = ChildGuard(command.spawn().unwrap());
+        ChildGuard(command.spawn().unwrap())
+    }
+
+    /// Kills one start after another, each later than the last, until one has raised the format or had no need to.
+    fn kill_starts(&self, flags: &str) {
+        let is_past_raise =
+            || self.log().iter().any(|line| line["fact"] == "store_format_raised" || line["fact"] == "started");
+        let mut lifetime_ms = 10;
+        loop {
+            let mut server = self.spawn_server(flags);
+            (0..lifetime_ms).take_while(|_| !is_past_raise()).for_each(|_| wait_elapsed(Duration::from_millis(1)));
+            assert!(!server.has_exited() && lifetime_ms < 60_000, "the server does not start");
+            drop(server);
+            if is_past_raise() {
+                return;
+            }
+            lifetime_ms += lifetime_ms / 4;
+        }
+    }
+
+    pub fn start_server(&mut self, flags: &str) -> Api {
+        if std::mem::take(&mut self.kills_first_start) {
+            self.kill_starts(flags);
+        }
+        let mut server = self.spawn_server(flags);
         let address = wait_for("the server to start", || {
             assert!(!server.has_exited(), "the server exited");
             let started_event = self.log().into_iter().find(|line| line["fact"] == "started");

@@ -50,13 +50,3 @@ fn the_scenario_emits_and_stores_the_released_names() {
     newer_records::assert_render_inputs_drop_no_field(&installation.store_file());
     procedures::assert_rotation_misses_nothing(&installation);
 }
-
-#[test]
-fn slow_a_store_that_keeps_format_0_2_has_only_the_names_of_that_format() {
-    let mut installation = Installation::new(Store::Sqlite, &program::repository_root().join("tests/compat/inputs"));
-    installation.keep_rollback = true;
-    scenario::run(&mut installation);
-    installation.stop();
-    stored_names::assert_same_as_released(&["0.1.0", "0.2.0"].map(Fixture::for_version), &installation.store_file());
-    procedures::assert_rotation_misses_nothing(&installation);
-}

@@ -1,5 +1,6 @@
 //! The replays of every recorded store. A test's name starts with its release, as in
-//! `stores::v0_4_0::workspace::on_redis`, so that a filter can select releases.
+//! `stores::v0_4_0::workspace::on_redis`, so that a filter can select releases. `stores::interrupted` repeats them with
+//! `store.keep_rollback`, after first starts that were killed.
 
 use std::collections::BTreeSet;
 
@@ -76,11 +77,20 @@ macro_rules! releases {
     ($($release:ident: $($directory:ident),+;)+) => {
         const REPLAYED: &[&str] = &[$($(concat!(stringify!($release), "::", stringify!($directory)),)+)+];
 
+        releases!(@modules std::convert::identity; $($release: $($directory),+;)+);
+
+        mod interrupted {
+            use super::*;
+
+            releases!(@modules Fixture::interrupted; $($release: $($directory),+;)+);
+        }
+    };
+    (@modules $adapt:expr; $($release:ident: $($directory:ident),+;)+) => {
         $(mod $release {
             use super::*;
 
             fn release() -> Fixture {
-                Fixture::for_version(&stringify!($release)[1..].replace('_', "."))
+                $adapt(Fixture::for_version(&stringify!($release)[1..].replace('_', ".")))
             }
 
             $(mod $directory {

@@ -109,11 +109,7 @@ fn repeats_on_two_nodes_count_once_and_erasure_leaves_only_the_redirect() {
 }
 
 #[test]
-fn a_category_overrides_its_class_and_nothing_is_tracked_while_rollback_is_kept() {
-    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, CONFIG);
-    assert_eq!(send(&server, "a", &email("marketing")).click, "");
-
+fn a_category_overrides_its_class() {
     let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
     for (name, category, expected) in [
         ("inherits", json!({"class": "marketing"}), [true, true]),
@@ -160,19 +156,14 @@ fn a_request_that_declares_itself_automatic_is_redirected_but_is_no_click() {
 }
 
 #[test]
-fn links_follow_the_third_rendering_rules_only_once_version_0_3_cannot_return() {
+fn a_link_that_is_marked_for_another_sender_is_not_tracked_and_stays_whole_in_the_text() {
     let mut request = email("marketing");
     let html = format!("<table><tr><td>Sale</td><td><a ses:no-track href='{TARGET}'>Go</a></td></tr></table>");
     request["content"] = json!({"subject": "Sale", "html": html});
-    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
-    for (server, has_third_rules) in [
-        (LiveServer::start_with_store(Runtime::new().unwrap(), store, CONFIG), false),
-        (LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]), true),
-    ] {
-        assert_eq!(send(&server, "a", &request).click, "");
-        let outbox = server.get("/v1/outbox").to_string();
-        assert_eq!(outbox.contains(&format!("Sale Go <{TARGET}>")), has_third_rules, "{outbox}");
-    }
+    let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
+    assert_eq!(send(&server, "a", &request).click, "");
+    let outbox = server.get("/v1/outbox").to_string();
+    assert!(outbox.contains(&format!("Sale Go <{TARGET}>")), "{outbox}");
 }
 
 #[test]

@@ -150,20 +150,6 @@ fn a_class_digest_of_batches_names_their_actors_until_one_is_erased() {
 }
 
 #[test]
-fn names_and_inline_people_are_refused_while_rollback_is_kept() {
-    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, "");
-    define(&server, "Hi", &json!({"class": "receipt", "steps": [send(&["email"])]}));
-    let status = |method, path, body: Value| server.call(method, path, Some("1"), Some(&body)).0;
-    assert_eq!(status("POST", TRIGGER, by("zoe", "Zoe")), 409);
-    assert_eq!(status("PATCH", "/v1/recipients/zoe", json!({"name": "Zoe"})), 409);
-    assert_eq!(status("PUT", "/v1/recipients/zoe/destinations/team", json!({"chat": "telegram:1"})), 409);
-    assert_eq!(status("PUT", "/v1/brands/default/connections/slack", json!({"token": "xoxb-1"})), 409);
-    assert_eq!(status("PATCH", "/v1/recipients/zoe", json!({"locale": "sv"})), 201);
-    assert_eq!(status("POST", TRIGGER, json!({"to": {"recipients": ["bob"]}, "actor": "zoe"})), 202);
-}
-
-#[test]
 fn a_withdrawal_between_two_batches_keeps_the_item_out_of_the_second() {
     let server = LiveServer::start(Runtime::new().unwrap(), INBOX, &[]);
     let batch = |name: &str, max_items: u16| json!({"name": name, "batch": {"window": "1h", "max_items": max_items}});
@@ -227,11 +213,4 @@ fn a_broadcasts_row_supplies_the_recipients_name_unless_a_profile_does() {
     server.put("/v1/recipients/named", &json!({"name": "Stored Name"}));
     server.put("/v1/recipients/nameless", &json!({"locale": "en"}));
     assert_greetings(&server, NAMES_IN_FILES);
-}
-
-#[test]
-fn a_row_supplies_no_name_while_an_older_release_may_run() {
-    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, "");
-    assert_greetings(&server, &[("email,name\nADDRESS,Ann Lee\n", "there")]);
 }

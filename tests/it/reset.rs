@@ -146,26 +146,6 @@ fn a_reset_applies_at_once_on_every_node() {
 }
 
 #[test]
-fn what_version_0_2_would_misread_is_refused_while_rollback_is_kept() {
-    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, CONFIG);
-    let app = App::new(&server, "default", "test");
-    let mail = json!({"name": "mail", "send": {"template": "welcome"}});
-    app.put("/v1/workflows/w", &json!({"class": "receipt", "steps": [mail]}));
-    app.put("/v1/brands/acme", &json!({"name": "Acme"}));
-    let file = json!({"filename": "a.pdf", "content_type": "application/pdf", "base64": "QUFB"});
-    for (method, path, body) in [
-        ("POST", RESET, None),
-        ("POST", "/v1/inbox/ann/token", Some(json!({"brand": "acme"}))),
-        ("PUT", "/v1/topics/doc", Some(json!({"title": "Plan"}))),
-        ("PUT", "/v1/workflows/w", Some(json!({"category": "receipt", "steps": [mail]}))),
-        ("POST", "/v1/workflows/w/trigger", Some(json!({"to": {"recipients": ["ann"]}, "attachments": [file]}))),
-    ] {
-        assert_eq!(app.status(method, path, body.as_ref()), 409, "{path}");
-    }
-}
-
-#[test]
 fn the_rust_client_repeats_a_trigger_after_a_reset_and_its_token_stays_valid() {
     let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
     let app = App::new(&server, "default", "test");

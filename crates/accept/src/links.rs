@@ -111,13 +111,9 @@ impl LinkSealer {
         policy.links.keys.iter().map(AsRef::as_ref).chain([&self.default_key])
     }
 
-    pub(super) fn freeze_tracking(&self, policy: &Policy, track: Track, rules: RenderRules) -> Tracking {
-        let rules = if rules >= RenderRules::V3 { rules } else { RenderRules::default() };
+    pub(super) fn freeze_tracking(&self, policy: &Policy, track: Track) -> Tracking {
+        let rules = RenderRules::CURRENT;
         Tracking { track, base: policy.links.base_url.clone(), key: self.current_key(policy).id().to_string(), rules }
-    }
-
-    pub(super) fn report_skipped_tracking(&self, cause: &'static str) {
-        self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause });
     }
 
     /// Adds the tracked links and the pixel. Returns `false`, and changes nothing, if the frozen key is not configured.
@@ -126,7 +122,7 @@ impl LinkSealer {
         let policy = (self.policy)();
         let Some(key) = self.keys(&policy).find(|key| tracking.key.parse() == Ok(key.id())) else {
             let cause = "an email was accepted with a key that this node's links.keys_file lacks; add it and reload";
-            self.report_skipped_tracking(cause);
+            self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause });
             return false;
         };
         add_tracking(email, tracking, |target| TrackedLink { delivery, target }.url(&tracking.base, key));

@@ -1,8 +1,6 @@
-//! The rules for `to.app`, `to.activity` and `badge_from`. A notification that uses one is stored with
-//! [`PushFormat::V3`], which version 0.3 cannot read.
+//! The rules for `to.app`, `to.activity` and `badge_from`.
 
 use belfry_core::message::{PushType, RenderedContent};
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::ChannelKind;
 use belfry_request::fields::FieldProblem;
 use belfry_templates::inputs::Destinations;
@@ -16,22 +14,20 @@ pub(crate) fn with_selected_devices(mut to: Destinations, tokens: &mut TokenSele
     let mut devices = std::mem::take(&mut to.devices);
     devices.retain(|device| to.selects_device(device.app.as_deref(), device.activity.as_deref()));
     tokens.retain(&mut devices, |device| (device.kind, device.push_type));
-    // Only a stored device's type is compared again before the call. Without it, version 0.6 can send the push.
+    // Only a stored device's type is compared again before the call.
     devices.iter_mut().filter(|device| device.id.is_none()).for_each(|device| device.push_type = None);
     Destinations { devices, ..to }
 }
 
 /// Returns the push format to store. A notification without push stores only the app of its inbox message.
-pub(crate) fn freeze_selection(to: &mut Destinations, slots: &[AddressSlot], format: &FormatGate) -> PushFormat {
+pub(crate) fn freeze_selection(to: &mut Destinations, slots: &[AddressSlot]) -> PushFormat {
     if !slots.iter().any(|slot| slot.channel.is_push()) {
         to.devices.retain(|device| device.activity.is_none());
         to.app.take_if(|_| slots.iter().all(|slot| slot.channel != ChannelKind::Inbox));
         to.activity = None;
         if to.app.is_some() { PushFormat::V3 } else { PushFormat::default() }
-    } else if to.app.is_some() || to.activity.is_some() || format.is_known_to_allow(StoreFormat::V0_4) {
-        PushFormat::V3
     } else {
-        PushFormat::V2
+        PushFormat::V3
     }
 }
 

@@ -7,7 +7,6 @@ use belfry_core::message::{Address, Mailbox};
 use belfry_core::person::Person;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::recipients::{Profile, Recipient};
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::device::{DeviceStatus, SkippedDevice};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::caller::Caller;
@@ -181,10 +180,9 @@ pub fn profile_phone(profile: &Profile) -> Option<Address> {
     profile.phone.as_ref().map(|number| Address(phone::normalize(&number.0).into_owned()))
 }
 
-/// Returns the channels for which the request names a recipient but no address. Version 0.6 cannot read a delivery that
-/// records this, so there are none before format 0.7.
-pub(super) fn channels_left_to_profile(to: &Destinations, format: &FormatGate) -> Vec<ChannelKind> {
-    if to.recipient.is_none() || !format.is_known_to_allow(StoreFormat::V0_7) {
+/// Returns the channels for which the request names a recipient but no address.
+pub(super) fn channels_left_to_profile(to: &Destinations) -> Vec<ChannelKind> {
+    if to.recipient.is_none() {
         return Vec::new();
     }
     ChannelKind::matching(|channel| channel.has_profile_address() && !to.has_address(channel)).collect()

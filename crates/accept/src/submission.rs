@@ -13,7 +13,6 @@ use belfry_core::brand::Brand;
 use belfry_core::category::CategoryStore;
 use belfry_core::message::RenderedContent;
 use belfry_core::policy::{Policy, Route};
-use belfry_core::store_format::FormatGate;
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::{Collapse, SkippedChannels};
@@ -44,7 +43,6 @@ pub const MAX_DELIVERIES: usize = 50;
 pub struct ValidationContext<'a> {
     /// `None` for a login code, and for a request that is only checked. Neither is tracked.
     pub id: Option<NotificationId>,
-    pub format: &'a FormatGate,
     pub now: UnixMs,
     pub policy: &'a Policy,
     pub content_check: &'a dyn ContentCheck,
@@ -61,7 +59,6 @@ pub struct ValidationContext<'a> {
     pub send_at: Option<UnixMs>,
     /// Replaces the request's `data` without changing its fingerprint.
     pub data: Option<&'a str>,
-    pub rules: RenderRules,
     /// The actors, and any recipient who takes the place of the stored one.
     pub people: Option<&'a People>,
     /// Present if the request is a copy of an email received over SMTP that keeps its headers.
@@ -95,14 +92,13 @@ impl<'a> ValidationContext<'a> {
         slots: &[AddressSlot],
     ) -> RenderInputs {
         if let Some(inline) = source.inline_content_mut() {
-            // An unused part would keep version 0.2 from sending the others.
             inline.whatsapp.take_if(|_| slots.iter().all(|slot| slot.channel != ChannelKind::WhatsApp));
-            if self.rules >= RenderRules::V3 && inline.html.is_some() && inline.text.is_none() {
-                inline.rules = self.rules;
+            if inline.html.is_some() && inline.text.is_none() {
+                inline.rules = RenderRules::CURRENT;
             }
         }
         let ParsedRecipient { mut to, locale, time_zone } = recipient;
-        let push_format = push::freeze_selection(&mut to, slots, self.format);
+        let push_format = push::freeze_selection(&mut to, slots);
         let used = source.template_ref().map(|template| self.content_check.people_used(template)).unwrap_or_default();
         let mut people = self.people.cloned().unwrap_or_default();
         if used.recipient && people.recipient.is_none() {

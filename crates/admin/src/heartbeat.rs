@@ -264,8 +264,6 @@ impl Admin {
         self.store_heartbeat().await?;
         lock(&self.heartbeat_state).older_nodes.record_own_heartbeat(self.deps.clock.now());
         self.add_counters(&heartbeat.counters).await?;
-        // Lets `is_known_to_allow` follow a raise by another process.
-        self.deps.format.allows(StoreFormat::CURRENT).await?;
         let pending_lines = lock(&self.heartbeat_state).pending_lines.clone();
         for (log_kind, line) in pending_lines {
             self.write_log(log_kind, &line).await?;

@@ -6,7 +6,6 @@
 
 use std::time::Duration;
 
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{UnixMs, hex};
 use serde::{Deserialize, Serialize};
 
@@ -69,15 +68,11 @@ impl Users {
 impl Admin {
     /// Returns the token of a new invitation, which replaces an earlier one for that name, or the reason for refusing.
     pub async fn invite(&self, invitee: &Invitee, inviter: &str) -> Result<std::result::Result<String, &'static str>> {
-        if let Some(reason) = self.raise_users_format().await? {
-            return Ok(Err(reason));
-        }
         let token = hex(&self.random_bytes());
-        let can_store_inviter = self.deps.format.allows(StoreFormat::V0_5).await?;
         let invitation = Invitation {
             token_hash: hash_token("invitation", &token),
             expires_at: self.deps.clock.now().plus(INVITATION_TTL),
-            invited_by: can_store_inviter.then(|| inviter.to_owned()),
+            invited_by: Some(inviter.to_owned()),
         };
         Ok(self.change_users(|users| users.invite(invitee, invitation.clone())).await?.map(|()| token))
     }

@@ -30,7 +30,6 @@ pub mod step_messages;
 pub mod support_access;
 pub mod users;
 
-use belfry_core::store_format::FormatGate;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -94,7 +93,6 @@ pub struct AdminDeps {
     pub node: String,
     pub roles: String,
     pub store: StoreInfo,
-    pub format: Arc<FormatGate>,
     pub node_services: Arc<dyn NodeServices>,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub support: Arc<dyn SupportStore>,

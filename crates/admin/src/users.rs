@@ -11,7 +11,6 @@ use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::documents::DocumentKey;
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_core::timeout::with_store_timeout;
 use belfry_domain::{UnixMs, hex, sha256};
 use serde::{Deserialize, Serialize};
@@ -276,19 +275,6 @@ impl Admin {
         self.read_users().await.map(|_| result)
     }
 
-    /// Call this before storing an invitation or a manager, because release 0.3.0 could then read no user. Returns the
-    /// reason if that must wait.
-    pub(super) async fn raise_users_format(&self) -> Result<Option<&'static str>> {
-        Ok(self.deps.format.raise(StoreFormat::V0_4).await?.err().map(|blocker| match blocker {
-            FormatBlocker::KeepRollback => {
-                "Invitations and product managers need store format 0.4. Turn off store.keep_rollback and restart."
-            }
-            FormatBlocker::OlderNode => {
-                "Invitations and product managers need store format 0.4. Upgrade every node, and wait 5 minutes."
-            }
-        }))
-    }
-
     pub async fn list_users(&self) -> Result<BTreeMap<String, UserSummary>> {
         let summarize = |user: &User| UserSummary {
             role: user.role,
@@ -340,11 +326,6 @@ impl Admin {
 
     /// Creates, updates or deletes a user. Returns the reason if the change is rejected.
     pub async fn change_user(&self, mut change: UserChange) -> Result<Option<&'static str>> {
-        if change.role == Some(Role::Manager)
-            && let Some(reason) = self.raise_users_format().await?
-        {
-            return Ok(Some(reason));
-        }
         if let Some(password) = change.password.take() {
             change.password = Some(self.hash_password(HashQueue::Known, password).await?);
         }
@@ -384,8 +365,6 @@ impl Admin {
         identity: &Identity,
         role: Role,
     ) -> Result<std::result::Result<String, &'static str>> {
-        let is_blocked = role == Role::Manager && self.raise_users_format().await?.is_some();
-        let role = if is_blocked { Role::Editor } else { role };
         let (token, now) = (hex(&self.random_bytes()), self.deps.clock.now());
         let start_session =
             |users: &mut Users| users.upsert_sso_user(identity, role, now).map(|user| user.add_session(&token, now));

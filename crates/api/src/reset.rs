@@ -5,7 +5,6 @@ use axum::http::StatusCode;
 use belfry_core::generation::{Generations, is_resettable};
 use belfry_core::ports::StoreError;
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_request::caller::Caller;
 
 use crate::annotations::ResetProblems;
@@ -38,8 +37,6 @@ pub(crate) async fn reset(
         let detail = format!("Only the environment `test` can be reset; this key is for `{}`.", auth.key.environment);
         return Err(Problem::new(Code::Forbidden, detail));
     }
-    // Version 0.2 would take a new generation for an environment that sends real messages.
-    api.require_format(StoreFormat::V0_3, "/v1/test/reset").await?;
     store_deadline::renew();
     let generations = api.call_store("reset", Generations::load(&api.platform.vault, &auth.caller.owner())).await?;
     let next = attempt.select(&api, "generation", generations.current + 1).await?;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use belfry_api::health::{Check, OLDER_FORMAT_WARNING, Readiness};
+use belfry_api::health::{Check, Readiness};
 use belfry_api::missed::{MissedGroup, MissedMessages};
 use belfry_api::notifications::view::{DeliveryView, NotificationView};
 use clap::Args;
@@ -61,10 +61,6 @@ async fn print_server_status(context: &CommandContext, config: &CliConfig, clien
         format_wrapping_table(style, &["CHECK", "OK", "DETAIL"], &rows),
         wrap_text(&readiness.durability.unwrap_or_default(), style.width, 0)
     ))?;
-    if readiness.checks.iter().flatten().any(|check| check.name == "store_format") {
-        let warning = wrap_text(&format!("Warning: the store {OLDER_FORMAT_WARNING}"), style.width, 0);
-        print(&format!("{}\n", style.paint(Colour::Yellow, &warning)))?;
-    }
     match missed {
         Some(Ok(missed)) => print(&format_missed(style, &missed.data))?,
         Some(Err(error)) => print(&format!("Missed messages were not checked: {error}\n"))?,

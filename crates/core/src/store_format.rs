@@ -1,4 +1,4 @@
-//! Decides whether data that an earlier release would ignore or damage may be written yet. Raising a store's format is
+//! Decides whether data that the previous release would ignore or damage may be written yet. Raising a store's format is
 //! permanent, and ends rollback to the releases that lack it.
 
 use std::sync::Arc;
@@ -45,43 +45,6 @@ impl StoreFormat {
         }
     }
 
-    /// Says which features a store of this format cannot hold, if any.
-    #[must_use]
-    pub fn describe_waiting_features(self) -> Option<String> {
-        let waiting: Vec<_> = (Self::ALL.into_iter().filter(|newer| *newer > self))
-            .map(|newer| format!("{} wait for format {}", newer.added_features(), newer.name()))
-            .collect();
-        (!waiting.is_empty()).then(|| format!("the store has format {}. {}", self.name(), waiting.join(". ")))
-    }
-
-    /// `docs/upgrades.md` has the details.
-    const fn added_features(self) -> &'static str {
-        match self {
-            Self::V0_2 => "",
-            Self::V0_3 => {
-                "Opens, clicks, consent records, categories, workspaces, names, destinations, Slack, WhatsApp and the \
-                 newer inbox and workflow features"
-            }
-            Self::V0_4 => {
-                "Fair workflow queues, the copy of Redis in Postgres, collapsing in inboxes, `partial`, `app`, Live \
-                 Activities, `badge_from`, device imports, replies, guests, non-ASCII ids, the SMTP server's \
-                 `keep_headers`, `replace` and the reminder fields of workflows, stored settings, invitations, the role \
-                 `manager` and the newer preference switches"
-            }
-            Self::V0_5 => {
-                "Stored alert targets, a stored `outbox.fallback`, redrives of expired messages, `sequence`, a trigger's \
-                 labels and copies, `keep_messages`, `local_time` beside `until`, `minor_units` in a stored template, a \
-                 stored provider's `stop_keywords`, `start_keywords`, Twilio API key and newer `http_sms` keys, and the \
-                 newer checks of waiting messages"
-            }
-            Self::V0_7 => {
-                "Blocking a recipient, following a changed address, a profile's `sequence`, a code's `binding`, \
-                 attributes that are false in templates, a device's `push_type`, pushes to widgets and controls, and \
-                 `L` in a cron expression"
-            }
-        }
-    }
-
     /// Version 0.3.0 sets its markers separately, and each ends rollback.
     #[must_use]
     pub fn from_markers(markers: &Markers) -> Self {
@@ -120,7 +83,7 @@ impl StoreFormat {
         self.write(installation).await
     }
 
-    /// Gives the store this format without any check. After an interruption, [`FormatGate::allows`] completes it.
+    /// Gives the store this format without any check. Its own marker comes last, so an interrupted raise is repeated.
     pub async fn write(self, installation: &dyn InstallationStore) -> Result<()> {
         let stored = installation.get_markers().await?;
         for marker in self.markers().iter().filter(|marker| !stored.contains_key(marker)) {
@@ -197,20 +160,14 @@ impl FormatGate {
         &self.rollout
     }
 
-    /// Like [`Self::allows`], without reading the store. It follows another node's raise within a few seconds.
-    pub fn is_known_to_allow(&self, format: StoreFormat) -> bool {
+    fn is_known_to_allow(&self, format: StoreFormat) -> bool {
         self.known.load(Ordering::SeqCst) >= format as u8
     }
 
     /// Whether the store already has this format. Housekeeping and optional writes ask this, so they never end rollback.
     pub async fn allows(&self, format: StoreFormat) -> Result<bool> {
         if let Some(installation) = self.installation.as_deref().filter(|_| !self.is_known_to_allow(format)) {
-            let markers = installation.get_markers().await?;
-            let stored = StoreFormat::from_markers(&markers);
-            // A node of version 0.3.0 looks for each kind of data only under that kind's own marker.
-            if !stored.markers().iter().all(|marker| markers.contains_key(marker)) {
-                stored.write(installation).await?;
-            }
+            let stored = StoreFormat::from_markers(&installation.get_markers().await?);
             self.known.fetch_max(stored as u8, Ordering::SeqCst);
         }
         Ok(self.is_known_to_allow(format))
@@ -220,12 +177,6 @@ impl FormatGate {
     pub async fn may_predate_0_4(&self) -> Result<bool> {
         let Some(installation) = &self.installation else { return Ok(false) };
         Ok(installation.get_markers().await?.get(&Marker::Format4).is_none_or(|value| value != SINCE_CREATION))
-    }
-
-    /// Returns the format that the store has.
-    pub async fn read(&self) -> Result<StoreFormat> {
-        self.allows(StoreFormat::CURRENT).await?;
-        Ok(StoreFormat::ALL.into_iter().rfind(|format| self.is_known_to_allow(*format)).unwrap_or(StoreFormat::V0_2))
     }
 
     /// Raises the format for a write that needs it, unless an earlier release may still need the store.
@@ -244,15 +195,5 @@ impl FormatGate {
         self.known.fetch_max(format as u8, Ordering::SeqCst);
         self.telemetry.record(&TelemetryEvent::FormatRaised(format));
         Ok(Ok(()))
-    }
-
-    /// Whether a write that needs this format would be refused, as far as this node knows. Raises nothing.
-    pub async fn is_blocked(&self, format: StoreFormat) -> Result<bool> {
-        Ok(!self.allows(format).await? && (self.keep_rollback || !self.all_nodes_support(format)))
-    }
-
-    /// Whether every running node knows this format. That is enough for behaviour that leaves rollback possible.
-    pub fn all_nodes_support(&self, format: StoreFormat) -> bool {
-        self.rollout.oldest_node_format() >= format
     }
 }

@@ -73,18 +73,6 @@ impl WorkQueue {
     pub const SHARED: [Self; 5] = [Self::Triggers, Self::Runs, Self::BulkTriggers, Self::BulkRuns, Self::Inbox];
     const FIRST_GROUPED_NUMBER: u8 = 64;
 
-    /// Returns the group's queue, or without a group the shared one.
-    #[must_use]
-    pub const fn new(tier: Tier, group: Option<TenantGroup>, kind: WorkKind) -> Self {
-        match (tier, group, kind) {
-            (_, Some(group), _) => Self::Grouped(tier, group, kind),
-            (Tier::Bulk, None, WorkKind::Triggers) => Self::BulkTriggers,
-            (Tier::Bulk, None, WorkKind::Runs) => Self::BulkRuns,
-            (_, None, WorkKind::Triggers) => Self::Triggers,
-            (_, None, WorkKind::Runs) => Self::Runs,
-        }
-    }
-
     pub fn all() -> impl Iterator<Item = Self> {
         (0..=u8::MAX).filter_map(Self::from_number)
     }

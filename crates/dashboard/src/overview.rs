@@ -9,7 +9,6 @@ use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::request::path::Id;
 use belfry_api::state::SharedApi;
 use belfry_core::policy::UNSERVED_PROVIDER;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::engagement::{Engagement, is_trackable_class};
 use serde_json::{Value, json};
@@ -28,7 +27,7 @@ pub(crate) async fn read_outcomes(
 /// Returns the classes, channels and providers that filters and forms offer.
 pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
     let policy = (api.deps.policy)();
-    let unmeasured = unmeasured_stages(&api).await;
+    let unmeasured = unmeasured_stages(&api);
     let providers = Vec::from_iter(policy.providers.keys().filter(|name| *name != UNSERVED_PROVIDER));
     let required_classes = policy.classes.values().filter(|class| class.required).map(|class| &class.name);
     let trackable = policy.links.pages.iter().filter(|(class, _)| is_trackable_class(class));
@@ -48,11 +47,6 @@ pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
 }
 
 /// Returns the stages of the funnel whose zeros mean nothing, whatever a class or category tracks.
-async fn unmeasured_stages(api: &SharedApi) -> &'static [Engagement] {
-    // The other choices do not need the store, so its failure is not an error.
-    match api.call_store("read", api.platform.format.is_blocked(StoreFormat::V0_3)).await {
-        Ok(false) if (api.deps.policy)().links.is_unreachable => &[Engagement::Opened, Engagement::Clicked],
-        Ok(false) => &[],
-        Ok(true) | Err(_) => Engagement::ALL,
-    }
+fn unmeasured_stages(api: &SharedApi) -> &'static [Engagement] {
+    if (api.deps.policy)().links.is_unreachable { &[Engagement::Opened, Engagement::Clicked] } else { &[] }
 }

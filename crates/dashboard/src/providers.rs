@@ -10,7 +10,6 @@ use belfry_api::request::path::Id;
 use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::{ProviderOverride, ProviderOverrides};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{UnixMs, plural};
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::object::request;
@@ -132,17 +131,11 @@ pub(crate) async fn apply_override(
     if !policy.providers.contains_key(&provider) {
         return Err(Problem::not_found());
     }
-    if let ProviderAction::Divert { backup, diverts_unconfirmed } = &action {
-        if let Some(backup) = backup {
-            if !policy.backups.get(&provider).is_some_and(|backups| backups.contains(backup)) {
-                let detail = "must be a provider of the same channel and sender that no route uses";
-                return Err(Problem::invalid(vec![FieldProblem::new("/to", detail)]));
-            }
-            api.require_format(StoreFormat::V0_7, "to").await?;
-        }
-        if *diverts_unconfirmed {
-            api.require_format(StoreFormat::V0_7, "unconfirmed").await?;
-        }
+    if let ProviderAction::Divert { backup: Some(backup), .. } = &action
+        && !policy.backups.get(&provider).is_some_and(|backups| backups.contains(backup))
+    {
+        let detail = "must be a provider of the same channel and sender that no route uses";
+        return Err(Problem::invalid(vec![FieldProblem::new("/to", detail)]));
     }
     // Check against the stored overrides, because this node's policy may be a few seconds out of date.
     let try_apply_action = |overrides: &mut ProviderOverrides| {

@@ -13,14 +13,12 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentPart;
 use belfry_core::ports::recipients::MAX_RECIPIENT_PAGE_SIZE;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::Directory;
 
-const FORMAT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const PASS_INTERVAL: Duration = Duration::from_secs(600);
 const MARK_LIFETIME: Duration = Duration::from_secs(3_650 * 86_400);
 
@@ -46,11 +44,8 @@ impl Directory {
             || !self.platform.format.may_predate_0_4().await?)
     }
 
-    /// Waits until no older release can write any more, and then indexes every owner that needs it.
+    /// Indexes every owner that needs it.
     pub async fn backfill_addresses(self: Arc<Self>, api_keys: Arc<dyn ApiKeyStore>, context: WorkerContext) {
-        while !self.platform.format.is_known_to_allow(StoreFormat::V0_4) {
-            context.sleep(FORMAT_POLL_INTERVAL).await;
-        }
         loop {
             self.index_owners(&*api_keys, &context).await.unwrap_or_else(|error| self.report_failed_backfill(error));
             context.sleep(PASS_INTERVAL).await;

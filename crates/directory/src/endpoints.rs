@@ -10,7 +10,6 @@ use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
 use parking_lot::{Mutex, MutexGuard};
@@ -116,13 +115,9 @@ impl EndpointRegistry {
             return Ok(endpoints);
         }
         let stored = self.platform.vault.get_all::<Endpoint>(missing_keys.clone()).await?;
-        // Version 0.2 acknowledges its writes without waiting.
-        let may_cache = self.platform.format.all_nodes_support(StoreFormat::V0_3);
         for (key, endpoint) in missing_keys.into_iter().zip(stored) {
             let Some(endpoint) = endpoint.map(Arc::new) else { continue };
-            if may_cache {
-                self.cache.insert(key, endpoint.clone(), now);
-            }
+            self.cache.insert(key, endpoint.clone(), now);
             endpoints.push(endpoint);
         }
         Ok(endpoints)

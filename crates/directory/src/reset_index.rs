@@ -9,7 +9,6 @@ use belfry_core::platform::Platform;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
@@ -38,10 +37,9 @@ pub struct ResetIndex {
 }
 
 impl ResetIndex {
-    /// Call this before storing a preference or a mute. It stores nothing while version 0.2, whose erasure would leave
-    /// the entry, may run.
+    /// Call this before storing a preference or a mute.
     pub async fn add(&self, owner: &Owner, recipient: &str) -> Result<()> {
-        if is_resettable(&owner.environment) && self.platform.format.allows(StoreFormat::V0_3).await? {
+        if is_resettable(&owner.environment) {
             let store_id = |stored: &mut Option<_>| *stored = Some(IndexedRecipient { id: recipient.to_owned() });
             self.platform.vault.replace(document_key(owner, recipient), store_id).await?;
         }

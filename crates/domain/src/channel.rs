@@ -80,8 +80,6 @@ pub struct ChannelSpec {
     pub sends_login_codes: bool,
     /// Whether providers keep sending after a STOP reply, so that only Belfry enforces it.
     pub providers_ignore_stop: bool,
-    /// Whether version 0.2 lacks the channel, so that its name may be stored only after the format has switched.
-    pub needs_new_format: bool,
 }
 
 impl ChannelSpec {
@@ -98,7 +96,6 @@ impl ChannelSpec {
             reports_seen: false,
             sends_login_codes: false,
             providers_ignore_stop: false,
-            needs_new_format: false,
         }
     }
 
@@ -149,7 +146,6 @@ impl ChannelKind {
                 reports_seen: true,
                 sends_login_codes: true,
                 providers_ignore_stop: true,
-                needs_new_format: true,
                 ..ChannelSpec::new("WhatsApp", ChannelGroup::WhatsApp, AddressKind::Phone)
             },
             Self::Webhook => ChannelSpec::new("Webhook", ChannelGroup::Webhook, AddressKind::Webhook),
@@ -197,11 +193,6 @@ impl ChannelKind {
     #[must_use]
     pub fn of_sender(sender: &str) -> Self {
         sender.split_once(':').and_then(|(name, _)| name.parse().ok()).unwrap_or(Self::Sms)
-    }
-
-    /// Returns the name of the first of `channels` that version 0.2 lacks.
-    pub fn find_newer(channels: impl IntoIterator<Item = Self>) -> Option<&'static str> {
-        channels.into_iter().find(|channel| channel.spec().needs_new_format).map(Self::name)
     }
 
     pub fn matching(predicate: impl Fn(Self) -> bool) -> impl Iterator<Item = Self> {

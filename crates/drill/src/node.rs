@@ -17,7 +17,6 @@ use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy, Route};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::callback::CallbackReport;
 use belfry_core::ports::clock::Rng;
-use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_domain::class::RetryPolicy;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
@@ -107,7 +106,6 @@ impl DrillNode {
         };
         let engine_deps = EngineDeps {
             endpoints: None,
-            format: FormatGate::current(),
             loss_gate: Arc::default(),
             vault: None,
             wake_queue: Arc::default(),

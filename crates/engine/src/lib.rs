@@ -74,7 +74,6 @@ use belfry_core::ports::provider::Receipt;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::renderer::MessageRenderer;
 use belfry_core::ports::suppressions::SuppressionStore;
-use belfry_core::store_format::FormatGate;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_core::worker::{Findings, Supervisor, WorkerContext};
 use belfry_domain::ending::OutboxUse;
@@ -107,7 +106,6 @@ pub struct EngineDeps {
     /// Tells whether other nodes archive records. `None` if none can, as in a drill.
     pub vault: Option<Arc<Vault>>,
     pub loss_gate: Arc<LossGate>,
-    pub format: Arc<FormatGate>,
     pub wake_queue: Arc<WakeQueue>,
     /// Creates the token that a device presents to report a delivery as seen.
     pub create_seen_token: Arc<dyn Fn(DeliveryId) -> String + Send + Sync>,

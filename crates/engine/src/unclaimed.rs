@@ -6,7 +6,6 @@ use std::time::Duration;
 use belfry_core::observe::misses::CONFIRMATION_DELAYS_MS;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::WriteResult;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, StepContext, Transition, step};
 
 use crate::EngineState;
@@ -28,9 +27,7 @@ impl EngineState {
         context: StepContext,
     ) -> Option<Transition> {
         let mut transition = step(delivery, class, event, context).ok()?;
-        if self.deps.format.is_known_to_allow(StoreFormat::V0_3) {
-            transition.make_unique(context.jitter);
-        }
+        transition.make_unique(context.jitter);
         Some(transition)
     }
 

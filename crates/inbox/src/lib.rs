@@ -11,7 +11,7 @@ mod watch;
 pub use inboxes::{InboxDeps, Inboxes, SeenRecorder};
 pub use message::{AddResult, Collapse, Counts, Folder, Group, Message, NewMessage};
 pub use query::{Changes, Event, Filter, Page, PageQuery, Removal, StreamPosition};
-pub use records::{MarkAllRequest, MarkAllResult, RecordInboxes, WithdrawalScope};
+pub use records::{MarkAllRequest, MarkAllResult, WithdrawalScope};
 pub use watch::Watch;
 
 /// The upper limit of an inbox's size.

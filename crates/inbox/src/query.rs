@@ -44,7 +44,7 @@ impl Filter {
 
 #[derive(Clone, Debug)]
 pub struct PageQuery {
-    /// Only [`RecordInboxes`](crate::RecordInboxes) can filter.
+    /// Only [`Inboxes`](crate::Inboxes) can filter.
     pub filter: Filter,
     pub folders: Vec<Folder>,
     pub cursor: Option<u64>,

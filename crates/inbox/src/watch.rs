@@ -8,8 +8,6 @@ use std::time::Duration;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::announcements::{Announcement, Announcer};
-use belfry_core::ports::documents::DocumentPart;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::Key;
 use parking_lot::{Mutex, MutexGuard};
@@ -18,7 +16,7 @@ use tokio::sync::Notify;
 use crate::Inboxes;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(100);
-/// The interval after a failed poll, and for documents, whose changes are not announced.
+/// The interval after a failed poll.
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Changes within this time of an announcement share the next one.
 const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(5);
@@ -118,7 +116,7 @@ impl Drop for Watch {
 impl Inboxes {
     #[must_use]
     pub fn watch(&self, inbox: Key) -> Watch {
-        let watch = Watch { watchers: self.records.watchers.clone(), inbox, watcher: Arc::default() };
+        let watch = Watch { watchers: self.watchers.clone(), inbox, watcher: Arc::default() };
         watch.watchers.lock().by_inbox.entry(inbox).or_default().push(watch.watcher.clone());
         watch
     }
@@ -127,30 +125,22 @@ impl Inboxes {
     pub fn start_watching(self: &Arc<Self>, supervisor: &Supervisor, announcer: Option<Arc<dyn Announcer>>) {
         supervisor.spawn("inbox poll", self.clone(), Self::run_polls);
         let Some(announcer) = announcer else { return };
-        let watchers = self.records.watchers.clone();
+        let watchers = self.watchers.clone();
         watchers.lock().unannounced = Some(BTreeSet::new());
         announcer.listen(Box::new(move |announcement| match announcement {
             Announcement::Changed(inbox) => watchers.wake(inbox),
             Announcement::Missed => watchers.needs_poll.notify_one(),
         }));
-        supervisor.spawn("inbox announcements", self.records.watchers.clone(), move |watchers, context| {
+        supervisor.spawn("inbox announcements", self.watchers.clone(), move |watchers, context| {
             watchers.publish(announcer.clone(), context)
         });
     }
 
     async fn run_polls(self: Arc<Self>, context: WorkerContext) {
-        let watchers = &self.records.watchers;
-        let mut document_stamps = HashMap::new();
+        let watchers = &self.watchers;
         loop {
             let inboxes: Vec<Key> = watchers.lock().by_inbox.keys().copied().collect();
-            let can_wait = if inboxes.is_empty() {
-                self.format.is_known_to_allow(StoreFormat::V0_3)
-            } else if self.format.allows(StoreFormat::V0_3).await == Ok(true) {
-                self.poll_records(inboxes).await
-            } else {
-                document_stamps = self.poll_documents(inboxes, &document_stamps).await;
-                false
-            };
+            let can_wait = inboxes.is_empty() || self.poll_records(inboxes).await;
             tokio::select! {
                 biased;
                 () = watchers.needs_poll.notified() => {}
@@ -162,25 +152,12 @@ impl Inboxes {
     /// Returns whether the store answered for every inbox.
     async fn poll_records(&self, inboxes: Vec<Key>) -> bool {
         let mut is_complete = true;
-        for (inbox, version) in inboxes.iter().zip(self.records.versions(inboxes.clone()).await) {
+        for (inbox, version) in inboxes.iter().zip(self.versions(inboxes.clone()).await) {
             match version {
                 Err(StoreError::Unavailable(_)) => is_complete = false,
-                version => self.records.watchers.wake_unless_at(*inbox, version.ok()),
+                version => self.watchers.wake_unless_at(*inbox, version.ok()),
             }
         }
         is_complete
-    }
-
-    /// Returns the version stamps of the documents that could be read.
-    async fn poll_documents(&self, inboxes: Vec<Key>, previous: &HashMap<Key, Vec<u8>>) -> HashMap<Key, Vec<u8>> {
-        let results = self.documents.vault.documents.get_documents(inboxes.clone(), DocumentPart::Stamp).await;
-        let stamps: HashMap<_, _> =
-            inboxes.into_iter().zip(results).filter_map(|(inbox, stamp)| Some((inbox, stamp.ok()?))).collect();
-        for (inbox, stamp) in &stamps {
-            if previous.get(inbox) != Some(stamp) {
-                self.records.watchers.wake(*inbox);
-            }
-        }
-        stamps
     }
 }

@@ -83,11 +83,11 @@ fn decode_json<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T> {
 }
 
 /// Encodes a batch of records with one compressor, whose state takes several hundred kilobytes.
-pub(crate) struct RecordEncoder(Option<Compress>);
+pub(crate) struct RecordEncoder(Compress);
 
 impl RecordEncoder {
-    pub fn new(may_deflate: bool) -> Self {
-        Self(may_deflate.then(|| Compress::new(Compression::default(), false)))
+    pub fn new() -> Self {
+        Self(Compress::new(Compression::default(), false))
     }
 
     pub fn encode(&mut self, record: &NotificationRecord) -> Result<Vec<u8>> {
@@ -95,9 +95,9 @@ impl RecordEncoder {
         Ok(self.deflate(&json).unwrap_or_else(|| encode_text(&json)))
     }
 
-    /// Returns `None` if the format is not allowed, or would not shorten the text.
+    /// Returns `None` if that would not shorten the text.
     fn deflate(&mut self, text: &str) -> Option<Vec<u8>> {
-        let compressor = self.0.as_mut().filter(|_| text.len() <= MAX_COMPRESSED_TEXT_BYTES)?;
+        let compressor = (text.len() <= MAX_COMPRESSED_TEXT_BYTES).then_some(&mut self.0)?;
         compressor.reset();
         compressor.set_dictionary(RECORD_DICTIONARY).ok()?;
         let mut stream = Vec::with_capacity(text.len());
@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn each_deflated_text_of_a_batch_can_be_read_alone() {
-        let mut encoder = RecordEncoder::new(true);
+        let mut encoder = RecordEncoder::new();
         for count in [3, 2_000, 5, 5, 40] {
             let text: String = (0_u32..count).map(|number| hex(&sha256(number.to_be_bytes())) + "ü").collect();
             assert_eq!(decode(&encoder.deflate(&text).unwrap()).unwrap(), text);
@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn a_deflated_text_that_is_cut_or_has_another_length_is_corrupt() {
-        let encoded = RecordEncoder::new(true).deflate(&"ab".repeat(99)).unwrap();
+        let encoded = RecordEncoder::new().deflate(&"ab".repeat(99)).unwrap();
         let cut = (0..encoded.len()).map(|length| encoded[..length].to_vec());
         let mislabelled = [197, 199].map(|length| [&encoded[..4], &[length], &encoded[5..]].concat());
         for bytes in cut.chain(mislabelled) {

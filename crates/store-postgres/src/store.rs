@@ -1,8 +1,8 @@
 //! The store, and its implementation of [`HistoryStore`].
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -14,12 +14,10 @@ use belfry_core::ports::history::{
 };
 use belfry_core::ports::mirror::{MirrorHeader, MirrorRow};
 use belfry_core::ports::search::SearchQuery;
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
 use parking_lot::Mutex;
 use tokio_postgres::Row;
 
-use crate::codec::RecordEncoder;
 use crate::options::{InvalidOption, PostgresOptions};
 use crate::partitions::PartitionCache;
 use crate::pool::{Param, Pool, Priority, Transaction};
@@ -33,7 +31,6 @@ pub struct PostgresHistory {
     /// Set by [`Self::bind_server`].
     pub(crate) bound_server: Mutex<Option<String>>,
     pub(crate) is_migrated: AtomicBool,
-    format: OnceLock<Arc<FormatGate>>,
 }
 
 impl PostgresHistory {
@@ -48,17 +45,7 @@ impl PostgresHistory {
             bound_identity: Mutex::default(),
             bound_server: Mutex::default(),
             is_migrated: AtomicBool::new(false),
-            format: OnceLock::new(),
         })
-    }
-
-    /// Allows the encodings of the live store's format. Without this call, every release can read what is written.
-    pub fn follow_format(&self, format: Arc<FormatGate>) {
-        self.format.get_or_init(|| format);
-    }
-
-    pub(crate) fn record_encoder(&self) -> RecordEncoder {
-        RecordEncoder::new(self.format.get().is_some_and(|format| format.is_known_to_allow(StoreFormat::V0_4)))
     }
 
     pub(crate) async fn ensure_migrated(&self) -> error::Result<()> {

@@ -194,7 +194,7 @@ impl PostgresHistory {
             }));
         }
         let (mut changed_rows, mut bodies, mut logs) = (RowSelection::default(), Vec::new(), Vec::new());
-        let mut encoder = self.record_encoder();
+        let mut encoder = crate::codec::RecordEncoder::new();
         for entry in rows_by_id.values().filter(|entry| entry.has_changed) {
             changed_rows.push(entry.row.version(), entry.row.expires_at);
             bodies.push(encoder.encode(&entry.row.record)?);

@@ -256,7 +256,7 @@ impl PostgresHistory {
         }
         rows_moved_again.set_restored(&transaction, false).await?;
         let deleted_uses = outdated_rows.delete(&transaction).await?;
-        insert(&transaction, &new_entries, &deleted_uses, self.record_encoder()).await?;
+        insert(&transaction, &new_entries, &deleted_uses, RecordEncoder::new()).await?;
         transaction.commit().await?;
         Ok(results)
     }

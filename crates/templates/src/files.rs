@@ -38,12 +38,6 @@ pub static PARTS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     parts
 });
 
-/// Returns the file's name if it is a part that version 0.2 lacks.
-pub(crate) fn newer_part(path: &str) -> Option<&'static str> {
-    let name = path.rsplit('/').next().filter(|_| !is_attachment(path) && !path.starts_with(SHARED))?;
-    PARTS.iter().copied().find(|part| *part == name && is_json(part) && *part != PUSH)
-}
-
 pub(crate) fn is_json(path: &str) -> bool {
     path.ends_with(".json")
 }

@@ -60,10 +60,8 @@ pub struct RenderInputs {
 /// The members of [`RenderInputs`] that are needed before rendering. They can be read whichever version wrote the rest.
 #[derive(Deserialize)]
 struct InputsSummary {
-    people: Option<IgnoredAny>,
     time_zone: Option<String>,
     code: Option<String>,
-    push_format: Option<Box<RawValue>>,
 }
 
 /// The members of [`Device`] that routing needs. They can be read whichever version wrote the rest.
@@ -115,27 +113,6 @@ impl RenderInputs {
     #[must_use]
     pub fn json_time_zone(json: &str) -> Option<String> {
         serde_json::from_str::<InputsSummary>(json).ok()?.time_zone
-    }
-
-    /// Returns the [`Self::push_format`] of serialized inputs.
-    #[must_use]
-    pub fn json_push_format(json: &str) -> PushFormat {
-        let read = || serde_json::from_str(serde_json::from_str::<InputsSummary>(json).ok()?.push_format?.get()).ok();
-        json.contains("\"push_format\":").then(read).flatten().unwrap_or_default()
-    }
-
-    /// Whether the serialized inputs contain [`Self::people`].
-    #[must_use]
-    pub fn json_has_people(json: &str) -> bool {
-        json.contains("\"people\":")
-            && serde_json::from_str::<InputsSummary>(json).is_ok_and(|inputs| inputs.people.is_some())
-    }
-
-    /// Whether the serialized inputs have a template that is rendered under [`RenderRules::V5`].
-    #[must_use]
-    pub fn json_has_rules_v5(json: &str) -> bool {
-        let is_v5 = |inputs: Self| matches!(inputs.source, ContentSource::Template { rules: RenderRules::V5, .. });
-        json.contains(r#""rules":"v5""#) && Self::from_stored(json).is_ok_and(is_v5)
     }
 
     /// Whether the serialized inputs contain a [`Self::code`].
@@ -454,16 +431,5 @@ impl Destinations {
             AddressKind::Chat => Some(("chat", &self.chat.as_ref()?.0)),
             AddressKind::Recipient => Some((INBOX_SLOT, self.recipient.as_deref()?)),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn people_are_found_at_any_position_but_not_in_the_data() {
-        assert!(RenderInputs::json_has_people(r#"{"to":{},"people":{}}"#));
-        assert!(!RenderInputs::json_has_people(r#"{"source":{"template":{"data":{"people":{}}}}}"#));
     }
 }

@@ -81,7 +81,7 @@ impl List {
         Self { key, is_in_one_partition: true }
     }
 
-    /// The triggers whose runs are missing from [`Self::runs_awaiting_events`] because of the store's format.
+    /// The triggers whose runs an earlier release left out of [`Self::runs_awaiting_events`].
     pub fn unindexed_triggers(owner: &Owner, workflow: &str) -> Self {
         Self::across_partitions(owner.document_key("unindexed triggers", &[workflow]))
     }

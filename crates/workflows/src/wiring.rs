@@ -101,7 +101,6 @@ fn storage(deps: &WorkflowDeps) -> Storage {
         copied: Mutex::default(),
     });
     let trigger_records = Arc::new(TriggerRecords {
-        format: deps.services.platform.format.clone(),
         policy: deps.services.platform.policy.clone(),
         versions: versions.clone(),
         records: records.clone(),
@@ -133,7 +132,6 @@ fn storage(deps: &WorkflowDeps) -> Storage {
         topics: deps.topics.clone(),
         trigger_records: trigger_records.clone(),
         recipients: deps.services.directory.recipients.clone(),
-        format: deps.services.platform.format.clone(),
         content_check: deps.services.deps.content_check.clone(),
         vault: deps.services.platform.vault.clone(),
         clock: deps.services.platform.clock.clone(),
@@ -288,7 +286,6 @@ fn triggers(
         loader: deps.services.loader.clone(),
         directory: deps.services.directory.clone(),
         secret: deps.services.platform.secret.clone(),
-        format: deps.services.platform.format.clone(),
         definitions: deps.definitions.clone(),
         records: storage.records.clone(),
         deliveries: deps.services.deps.deliveries.clone(),

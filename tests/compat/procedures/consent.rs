@@ -71,9 +71,7 @@ fn across_a_format_raise_a_key_rotation_and_a_store_copy() {
     let mut installation = open(Store::Sqlite);
     let api = installation.start(TODAY);
     use_marketing(&api);
-    let pinned = json!({"marketing": {"email": false}, "tips": {"email": true}});
-    assert_eq!(switch_marketing(&api, "early", "email", false), pinned);
-    api.call("POST /v1/store/upgrade", Value::Null);
+    switch_marketing(&api, "early", "email", false);
     opt_out(&api);
 
     set_keys(&installation, &[NEW_KEY, OLD_KEY]);
@@ -93,7 +91,6 @@ fn after_restoring_a_backup_that_lacks_the_opt_outs() {
     let mut installation = open(Store::History);
     let api = installation.start(TODAY);
     wait_for_history(&installation);
-    api.call("POST /v1/store/upgrade", Value::Null);
     use_marketing(&api);
     installation.stop();
     copy_directory(&installation.path("store"), &installation.path("backup"));

@@ -220,7 +220,6 @@ fn start_with_workflow(installation: &mut Installation) -> Api {
     installation.append_config("[archive]\npath = 'archive'");
     let api = installation.start(TODAY);
     add_unindexed_members(installation, &api);
-    api.call("POST /v1/store/upgrade", Value::Null);
     fs::write(installation.path("belfry.toml"), config).unwrap();
     let api = installation.restart();
     let mark = Owner { tenant: "default".into(), environment: "live".into() }.document_key("addresses indexed", &[]);

@@ -12,10 +12,9 @@ use crate::format_0_5::runs::{self, AFTER_OUTAGE};
 use crate::installation::{Installation, Store};
 use crate::raw_store::edit_records;
 
-/// Starts the server with format 0.5 and the template `plain`.
+/// Starts the server with the template `plain`.
 fn start_upgraded(installation: &mut Installation) -> Api {
     let api = installation.start(TODAY);
-    api.call("POST /v1/store/upgrade", Value::Null);
     api.publish_template("plain", "Hello");
     api
 }

@@ -6,9 +6,8 @@ use serde_json::{Value, json};
 
 use super::format_0_4::{reshard_and_restore, rotate_and_copy_to_redis};
 use super::restore::restore;
-use super::{NEXT_DAY, TODAY, open, open_release, wait_for_history};
+use super::{NEXT_DAY, TODAY, open, wait_for_history};
 use crate::api::{Api, expect_str};
-use crate::fixture::Fixture;
 use crate::installation::Store;
 use crate::program::copy_directory;
 use crate::replay::READ;
@@ -63,9 +62,8 @@ fn a_block_and_a_waiting_message_survive_a_rotation_two_copies_and_a_restore() {
 #[test]
 fn a_block_outlives_a_backup_that_lacks_it_and_never_expires() {
     let mut installation = open(Store::History);
-    let api = installation.start(TODAY);
+    installation.start(TODAY);
     wait_for_history(&installation);
-    api.call("POST /v1/store/upgrade", Value::Null);
     installation.stop();
     copy_directory(&installation.path("store"), &installation.path("backup"));
     assert_eq!(block(&installation.start(READ.start_times[1]))["status"], 200);
@@ -76,27 +74,6 @@ fn a_block_outlives_a_backup_that_lacks_it_and_never_expires() {
     assert_eq!(restore(&mut installation, "2026-01-15T20:00:00Z").get(BLOCK)["blocked"], true);
     installation.stop();
     assert_eq!(installation.start("2027-06-01T12:00:00Z").get(BLOCK)["blocked"], true);
-}
-
-#[test]
-fn while_a_rollback_is_possible_a_block_is_refused_and_no_origin_is_stored() {
-    let mut installation = open_release(&Fixture::for_version("0.6.0"), Store::Sqlite);
-    installation.keep_rollback = true;
-    let api = installation.start(TODAY);
-    assert_eq!(block(&api)["status"], 409);
-    set_email(&api, "moved", "old");
-    send_statement(&api, "moved", "receipt", Some(SEND_AT));
-    installation.stop();
-    let stored = std::fs::read(installation.store_file()).unwrap();
-    assert!(!String::from_utf8_lossy(&stored).contains("profile_read_at"));
-
-    // A message from before the format never follows.
-    installation.keep_rollback = false;
-    let api = installation.start(TODAY);
-    api.call("POST /v1/store/upgrade", Value::Null);
-    set_email(&api, "moved", "new");
-    installation.stop();
-    installation.start(NEXT_DAY).wait_for_messages("moved@old.example.com", 1);
 }
 
 #[test]
@@ -111,7 +88,6 @@ fn after_a_crash_during_the_call_the_same_email_is_resent_and_the_address_is_not
         relay.url()
     ));
     let api = installation.start(TODAY);
-    api.call("POST /v1/store/upgrade", Value::Null);
     set_email(&api, "moved", "old");
     let path = send_statement(&api, "moved", "statement", Some(SEND_AT));
     set_email(&api, "moved", "new");

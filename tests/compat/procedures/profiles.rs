@@ -101,41 +101,7 @@ fn a_late_event_and_a_late_actor_bring_no_old_address_back() {
 }
 
 #[test]
-fn a_sequence_waits_for_format_0_7() {
-    for store in STORES {
-        let mut installation = open_format_0_5(store);
-        installation.keep_rollback = true;
-        let api = installation.start(TODAY);
-        define_workflows(&api);
-        let trigger = json!({"to": {"recipients": [late("zoe")]}});
-        for (route, body) in [
-            ("PUT /v1/recipients/zoe", &json!({"sequence": 1})),
-            ("PATCH /v1/recipients/zoe", &json!({"sequence": 1})),
-            ("POST /v1/recipients", &trigger["to"]),
-            (TRIGGER, &trigger),
-        ] {
-            assert_eq!(
-                api.with_idempotency_key(&route.replace(' ', "")).exchange(route, body)["status"],
-                409,
-                "{route}"
-            );
-        }
-        assert_eq!(api.exchange("GET /v1/recipients/zoe", &Value::Null)["status"], 404);
-
-        installation.keep_rollback = false;
-        let api = installation.restart();
-        api.with_idempotency_key("raises").call(TRIGGER, trigger);
-        api.wait_for_messages("old@example.com", 1);
-        assert!(!waits_for_format_0_7(&installation));
-    }
-}
-
-fn waits_for_format_0_7(installation: &Installation) -> bool {
-    installation.run("doctor --output json", &[0, 3]).contains("wait for format 0.7")
-}
-
-#[test]
-fn only_a_message_that_depends_on_a_false_attribute_raises_the_format() {
+fn an_attribute_is_false_in_templates_from_the_first_start_on_an_older_store() {
     let card = |id: &str| json!({"class": "receipt", "to": {"recipient": id}, "template": "card"});
     let assert_is_sent = |api: &Api, id: &str, text: &str| {
         create(api, "/v1/notifications", id, card(id));
@@ -147,19 +113,11 @@ fn only_a_message_that_depends_on_a_false_attribute_raises_the_format() {
         installation.keep_rollback = true;
         let api = installation.start(TODAY);
         api.publish_template("card", "Card: {{ '4711.42' if belfry.recipient.attributes.show else 'new payment' }}");
-        for (id, show) in [("shown", true), ("also-shown", true), ("hidden", false)] {
+        for (id, show) in [("shown", true), ("hidden", false)] {
             let profile = json!({"email": format!("{id}@example.com"), "attributes": {"show": show, "other": false}});
             api.call(&format!("PUT /v1/recipients/{id}"), profile);
         }
         assert_is_sent(&api, "shown", "Card: 4711.42");
-        let refusal = api.with_idempotency_key("hidden").exchange("POST /v1/notifications", &card("hidden"));
-        assert!(refusal["status"] == 422 && refusal.to_string().contains("store.keep_rollback"), "{refusal}");
-
-        installation.keep_rollback = false;
-        let api = installation.restart();
-        assert_is_sent(&api, "also-shown", "Card: 4711.42");
-        assert!(waits_for_format_0_7(&installation));
         assert_is_sent(&api, "hidden", "Card: new payment");
-        assert!(!waits_for_format_0_7(&installation));
     }
 }

@@ -3,9 +3,8 @@
 use serde_json::{Value, json};
 
 use super::format_0_4::{reshard_and_restore, rotate_and_copy_to_redis};
-use super::{NEXT_DAY, TODAY, open, open_release};
+use super::{NEXT_DAY, TODAY, open};
 use crate::api::{Api, expect_str};
-use crate::fixture::Fixture;
 use crate::installation::Store;
 
 const PHONE_TOKEN: &str = "0101010101010101";
@@ -67,33 +66,4 @@ fn a_push_type_survives_a_rotation_two_copies_and_a_restore_until_it_is_erased()
     assert!(api.call("POST /v1/exports", zoe.clone()).to_string().contains(r#""push_type":"voip""#));
     while api.call("POST /v1/erasures", zoe.clone())["done"] == false {}
     api.wait_for_status(VOIP_DEVICE, 404);
-}
-
-#[test]
-fn what_version_0_6_would_get_wrong_waits_for_format_0_7() {
-    let phone = json!({"devices": [{"kind": "apns", "token": PHONE_TOKEN}]});
-    let mut imported = voip_device();
-    imported["id"] = "old".into();
-    let workflow = |step: Value| json!({"class": "transactional", "steps": [step, {"name": "mail", "send": {"template": "welcome"}}]});
-    let requests = [
-        (format!("PUT {VOIP_DEVICE}"), voip_device()),
-        ("POST /v1/recipients".into(), json!({"recipients": [{"id": "zoe", "devices": [imported]}]})),
-        ("POST /v1/notifications".into(), push(&phone, "widgets")),
-        ("PUT /v1/schedules/a".into(), schedule("0 9 L * *", &push(&phone, "alert"))),
-        ("PUT /v1/schedules/b".into(), schedule("@daily", &push(&phone, "controls"))),
-        ("PUT /v1/schedules/c".into(), schedule("@daily", &push(&json!({"devices": [voip_device()]}), "voip"))),
-        ("PUT /v1/workflows/a".into(), workflow(json!({"name": "wait", "delay": {"local_time": "0 9 L * *"}}))),
-        ("PUT /v1/workflows/b".into(), workflow(json!({"name": "collect", "batch": {"window": "0 9 L * *"}}))),
-    ];
-    let mut installation = open_release(&Fixture::for_version("0.6.0"), Store::Sqlite);
-    for keep_rollback in [true, false] {
-        installation.keep_rollback = keep_rollback;
-        let api = installation.start(TODAY);
-        for (index, (route, body)) in requests.iter().enumerate() {
-            let response = api.with_idempotency_key(&format!("{index}/{keep_rollback}")).exchange(route, body);
-            assert_eq!(response.to_string().contains("store.keep_rollback"), keep_rollback, "{route}: {response}");
-            assert_eq!(response["status"].as_u64() >= Some(400), keep_rollback, "{route}: {response}");
-        }
-        installation.stop();
-    }
 }

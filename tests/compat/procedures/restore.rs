@@ -88,10 +88,8 @@ fn without_a_backup_after_an_upgrade_a_store_copy_and_a_key_rotation() {
     let mut installation = open(Store::History);
     installation.start(TODAY);
     wait_for_history(&installation);
-    assert!(installation.run("doctor", &[0, 3]).contains("waits for `belfry store upgrade`"));
     installation.stop();
     let api = installation.start(NEXT_DAY);
-    installation.run("store upgrade", &[0]);
     api.call("PUT /v1/recipients/named", json!({"name": "Nia"}));
     wait_for_copy(&installation);
 

@@ -55,31 +55,7 @@ fn an_upgraded_store_takes_settings_only_by_choice_and_keeps_them_through_a_rota
     let put = |api: &Api| api.exchange(&format!("PUT {PATH}"), &provider(1))["status"].take();
     assert_eq!(put(&installation.start(TODAY)), 403);
     installation.append_config(EDITABLE);
-    installation.keep_rollback = true;
-    assert_eq!(put(&installation.restart()), 409);
-    installation.keep_rollback = false;
     assert_eq!(put(&installation.restart()), 201);
-
-    installation.keep_rollback = true;
-    let api = installation.restart().with_idempotency_key("expired");
-    for (path, values) in settings_of_format_0_5() {
-        assert_eq!(api.exchange(&format!("PUT {path}"), &values)["status"], 409, "{path}");
-    }
-    let meta = "description = 'A bill'\nchannels = ['email']\nlocale = 'en'\n";
-    let text = "{{ 1999|currency('EUR', minor_units=true) }}";
-    let files = json!({"files": {"meta.toml": meta, "subject.txt": "A bill", "text.txt": text}});
-    let saved = api.call("PUT /v1/templates/bill", files);
-    let refusal = api.exchange("POST /v1/templates/bill/publish", &json!({"version": saved["version"]}));
-    assert!(refusal["status"] == 409 && refusal.to_string().contains("minor_units"), "{refusal}");
-    assert_eq!(api.exchange("POST /v1/redrives", &json!({"kind": "expired"}))["status"], 409);
-    let cancellation = json!({"cancel_key": "paid", "sequence": 1});
-    assert_eq!(api.exchange("POST /v1/workflows/order/cancel", &cancellation)["status"], 409);
-    let withdrawal = json!({"workflow": "order", "cancel_key": "paid", "sequence": 1});
-    assert_eq!(api.exchange("POST /v1/withdrawals", &withdrawal)["status"], 409);
-    let trigger = json!({"to": {"recipients": ["ann"]}, "group": "daily"});
-    let schedule = json!({"cron": "0 9 * * *", "time_zone": "UTC", "workflow": "order", "trigger": trigger});
-    assert_eq!(api.exchange("PUT /v1/schedules/daily", &schedule)["status"], 409);
-    installation.keep_rollback = false;
     store_settings_of_format_0_5(&installation.restart());
 
     installation.stop();

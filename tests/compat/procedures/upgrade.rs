@@ -1,14 +1,20 @@
 //! "Upgrade" and "Roll back" in `docs/upgrades.md`.
 
+use belfry_core::ports::markers::Marker;
+use redis::Commands as _;
 use rusqlite::Connection;
 use serde_json::json;
 
-use super::{NEW_KEY, OLD_KEY, TODAY, assert_intact, assert_replays_of, open, open_release, set_keys};
+use super::{
+    NEW_KEY, NEXT_DAY, OLD_KEY, TODAY, assert_intact, assert_replays_of, open, open_release, recorded, set_keys,
+};
 use crate::api::{Api, expect_str};
 use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
 use crate::program::env_var;
+use crate::raw_store::edit_records;
 use crate::replay::READ;
+use crate::scenario::{email_request, notification_path};
 
 /// Stores the snapshot of a new template, for a message that is due tonight.
 fn schedule_with_new_template(api: &Api, name: &str) {
@@ -24,37 +30,59 @@ fn count_readable_snapshots(installation: &Installation) -> u32 {
 }
 
 #[test]
-fn smoke_snapshots_stay_readable_by_version_0_2_until_they_are_reencrypted() {
+fn smoke_new_snapshots_are_encrypted_also_in_a_store_from_before_0_3() {
     let mut installation = open(Store::Sqlite);
     let api = installation.start(TODAY);
     schedule_with_new_template(&api, "first");
-    assert_eq!(count_readable_snapshots(&installation), 1);
-    installation.run("store reencrypt", &[0]);
-    schedule_with_new_template(&api, "second");
     assert_eq!(count_readable_snapshots(&installation), 0);
     installation.run("store reencrypt --unencrypted-snapshots", &[0]);
-    schedule_with_new_template(&api, "third");
-    assert_eq!(count_readable_snapshots(&installation), 3);
+    schedule_with_new_template(&api, "second");
+    assert_eq!(count_readable_snapshots(&installation), 1);
+    installation.run("store reencrypt", &[0]);
+    assert_eq!(count_readable_snapshots(&installation), 0);
 }
 
 #[test]
-fn the_first_use_of_an_inbox_converts_it_and_ends_rollback() {
-    let mut installation = open(Store::Sqlite);
-    let [document, records] = [(true, 15), (false, 16)].map(|(keep_rollback, expected_layout)| {
-        installation.keep_rollback = keep_rollback;
-        let api = installation.start(TODAY);
-        let pages = ["", "?state=archived"].map(|query| api.get(&format!("/v1/inbox/ann{query}")));
+fn a_node_waits_while_one_that_cannot_read_the_format_may_be_running() {
+    for is_older in [false, true] {
+        let mut installation = open_release(&Fixture::for_version("0.6.0"), Store::Redis);
+        installation.start(TODAY);
+        installation.kill_server();
+        let mut redis = redis::Client::open(installation.redis_url()).unwrap();
+        let keys: Vec<String> = redis.keys("*:markers").unwrap();
+        assert_eq!(redis.hdel(&keys[0], Marker::Format7.name()), Ok(1));
         installation.stop();
-        let layout = Connection::open(installation.store_file())
-            .unwrap()
-            .query_row("PRAGMA user_version", [], |row| row.get::<_, u32>(0));
-        assert_eq!(layout.unwrap(), expected_layout);
-        let report = installation.run("doctor --output json", &[0, 3]);
-        assert_eq!(report.contains("wait for format 0.3"), keep_rollback, "{report}");
-        assert!(report.contains("wait for format 0.4"), "{report}");
-        pages
-    });
-    assert_eq!(document, records);
+        edit_records(&mut installation, TODAY, |record| {
+            let text = std::str::from_utf8(record).ok().filter(|text| is_older && text.contains(r#""over_ms""#))?;
+            Some(text.replace(r#""format":"0.7""#, r#""format":"0.5""#).into_bytes())
+        });
+
+        installation.start(TODAY);
+        let log = installation.log();
+        let position = |text: &str| log.iter().position(|line| line.to_string().contains(text));
+        let raised = position("store_format_raised").unwrap();
+        for text in ["store_format_blocked", "runs an older release"] {
+            assert_eq!(position(text).map(|index| index < raised), is_older.then_some(true), "{text}");
+        }
+    }
+}
+
+/// Before format 0.5, all workspaces shared their collapse groups.
+#[test]
+fn versions_from_before_and_after_the_raise_supersede_each_other() {
+    for store in [Store::Sqlite, Store::Redis] {
+        let mut installation = open(store);
+        let api = installation.start(TODAY);
+        for (version, state) in [(2, "superseded"), (4, "accepted")] {
+            let request = email_request("receipt", "collapse", json!({"collapse": "eta", "version": version}));
+            let response =
+                api.with_idempotency_key(&format!("version-{version}")).call("POST /v1/notifications", request);
+            api.wait_for_value(&format!("/v1/notifications/{}", expect_str(&response["id"])), "/state", state);
+        }
+        installation.stop();
+        let version_3 = notification_path(&recorded(store, "manifest"), "collapse");
+        installation.start(NEXT_DAY).wait_for_value(&version_3, "/state", "superseded");
+    }
 }
 
 #[test]
@@ -102,15 +130,11 @@ fn the_last_release_sends_a_message_whose_requested_expiry_is_after_that_of_its_
 }
 
 #[test]
-fn smoke_a_device_id_with_a_number_sign_waits_for_format_0_4_and_then_gets_pushes() {
+fn smoke_a_device_id_with_a_number_sign_gets_pushes_in_an_upgraded_store() {
     let mut installation = open(Store::Sqlite);
     let device = json!({"kind": "fcm", "token": "zoes-phone"});
     let register = "PUT /v1/recipients/zoe/devices/DEVICE%237";
-    installation.keep_rollback = true;
-    assert_eq!(installation.start(TODAY).exchange(register, &device)["status"], 409);
-
-    installation.keep_rollback = false;
-    let api = installation.restart();
+    let api = installation.start(TODAY);
     let api = api.with_key(expect_str(&api.call("POST /v1/keys", json!({"environment": "test"}))["key"]));
     api.call(register, device);
     let push = json!({"class": "receipt", "to": {"recipient": "zoe"}, "channels": ["push"], "content": {"push": {"title": "Hi"}}});

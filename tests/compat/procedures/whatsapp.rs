@@ -51,7 +51,6 @@ fn a_stop_and_a_brand_deletion_outlive_every_procedure_and_the_order_of_replies_
     let api = installation.start("2026-01-15T20:00:00Z");
     api.call("PUT /v1/brands/gone", json!({"name": "Gone"}));
     api.call(&format!("PUT {DESTINATIONS}/team"), json!({"brand": "gone", "chat": "slack:C1"}));
-    installation.run("store upgrade", &[0]);
     wait_for_copy(&installation);
     installation.stop();
     let backup = fs::read(installation.store_file()).unwrap();

@@ -5,7 +5,6 @@ use std::time::Duration;
 use belfry_test_support::wait::wait_until;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
-use tokio::runtime::Runtime;
 
 use super::while_paused;
 use crate::server::{LiveServer, on_both_stores};
@@ -90,17 +89,4 @@ fn slow_a_message_that_waited_does_not_reach_whoever_has_the_address_or_the_id_n
             assert_ends(server, &id, expected);
         }
     });
-}
-
-#[test]
-fn nothing_is_noted_while_a_rollback_is_possible() {
-    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, CONFIG);
-    set_email(&server, "ann", "old");
-    let id = while_paused(&server, || {
-        let id = send_later(&server, request("ann", "news", "email"));
-        set_email(&server, "ann", DELETED);
-        id
-    });
-    assert_ends(&server, &id, SENT);
 }

@@ -1,7 +1,6 @@
 //! `collapse` with `version`, which is checked before every call.
 
 use serde_json::json;
-use tokio::runtime::Runtime;
 
 use super::while_paused;
 use crate::server::{LiveServer, on_both_stores};
@@ -27,25 +26,6 @@ fn versions_are_compared_within_a_workspace() {
         });
         assert_eq!(ids.map(|id| final_state(server, &id)), ["superseded", "accepted", "accepted"]);
     });
-}
-
-#[test]
-fn versions_from_before_and_after_format_0_5_supersede_each_other() {
-    let store = "store.sqlite.path = '{dir}/belfry.db'\n";
-    let mut old =
-        LiveServer::start_with_store(Runtime::new().unwrap(), &format!("{store}store.keep_rollback = true\n"), "");
-    old.put("/v1/brands/north", &json!({"name": "North"}));
-    let pause = old.post("/v1/pauses", "pause", &json!({"what": "all"}));
-    let before = [send(&old, "north", "a", 1), send(&old, "north", "b", 2)];
-    old.stop();
-
-    let same_store = store.replace("{dir}", &old.dir.path().to_string_lossy());
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), &same_store, "");
-    server.post("/v1/store/upgrade", "upgrade", &json!({}));
-    let after = [send(&server, "north", "a", 2), send(&server, "north", "b", 1)];
-    server.call_with_retries("DELETE", &format!("/v1/pauses/{}", pause["id"].as_str().unwrap()), None, None);
-    assert_eq!(before.map(|id| final_state(&server, &id)), ["superseded", "accepted"]);
-    assert_eq!(after.map(|id| final_state(&server, &id)), ["accepted", "superseded"]);
 }
 
 #[test]

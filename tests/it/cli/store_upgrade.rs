@@ -1,4 +1,6 @@
-//! Tests `store upgrade`, with and without a running server that owns the store.
+//! How an older store gets the current format: at the start of a node, or with `store upgrade`.
+
+use std::path::Path;
 
 use rustix::process::Signal;
 
@@ -13,31 +15,52 @@ fn stop(server: ServerProcess) -> String {
     log
 }
 
+/// In the order in which a raise writes them.
+const MARKERS: [&str; 5] = ["people", "inbox_records", "format_0.4", "format_0.5", "format_0.7"];
+
+/// Leaves only the first `count` markers, as an older release or an interrupted raise would.
+fn keep_markers(dir: &Path, count: usize) {
+    let database = rusqlite::Connection::open(dir.join(".belfry/belfry.db")).unwrap();
+    for name in &MARKERS[count..] {
+        assert_eq!(database.execute("DELETE FROM meta WHERE key = 'marker:' || ?1", [name]), Ok(1));
+    }
+}
+
+fn is_older(dir: &Path) -> bool {
+    run(dir, &["doctor"], &[]).stdout.contains("the store has an older format")
+}
+
 #[test]
-fn slow_the_format_is_raised_unless_rollback_is_kept() {
-    for has_server in [false, true] {
-        let dir = tempfile::tempdir().unwrap();
-        let dir = dir.path();
-        let is_waiting = || run(dir, &["doctor"], &[]).stdout.contains("`belfry store upgrade`");
-        let upgrade = |keep_rollback| {
-            let env = [("BELFRY__STORE__KEEP_ROLLBACK", keep_rollback)];
-            let mut server = Some(ServerProcess::start(dir, &["--port", "0"], &env));
-            if !has_server {
-                stop(server.take().unwrap());
-            }
-            let output = run(dir, &["store", "upgrade"], &env);
-            assert_eq!(is_waiting(), output.code != 0);
-            if let Some(log) = server.map(stop) {
-                assert_eq!(log.contains("store_format_raised"), keep_rollback == "false", "{log}");
-            }
-            output
-        };
+fn slow_a_start_completes_the_raise_wherever_it_stopped_and_the_checks_before_it_raise_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let serve = |keep_rollback| {
+        stop(ServerProcess::start(dir, &["--port", "0"], &[("BELFRY__STORE__KEEP_ROLLBACK", keep_rollback)]))
+    };
+    let announces_raise = || run(dir, &["check-config"], &[]).stdout.contains("raises a store from before 0.7");
+    assert!(!announces_raise());
+    assert!(!serve("true").contains("store_format_raised") && !is_older(dir));
+    for (count, keep_rollback) in (0..MARKERS.len()).zip(["true", "false"].into_iter().cycle()) {
+        keep_markers(dir, count);
+        assert!(announces_raise() && is_older(dir) && is_older(dir), "{count} markers");
+        assert!(serve(keep_rollback).contains("store_format_raised") && !is_older(dir), "{count} markers");
+    }
+}
 
-        let refused = upgrade("true");
-        assert!(refused.code == 1 && refused.stderr.contains("store.keep_rollback"), "{refused:?}");
+#[test]
+fn slow_the_command_raises_a_stopped_store_unless_rollback_is_kept() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let upgrade = |keep_rollback| run(dir, &["store", "upgrade"], &[("BELFRY__STORE__KEEP_ROLLBACK", keep_rollback)]);
+    let server = ServerProcess::start(dir, &["--port", "0"], &[]);
+    assert_eq!(upgrade("false").stdout, "The store has format 0.7.\n");
+    stop(server);
+    keep_markers(dir, 0);
 
-        for keep_rollback in ["false", "true"] {
-            assert_eq!(upgrade(keep_rollback).stdout, "The store has format 0.7.\n");
-        }
+    let refused = upgrade("true");
+    assert!(refused.code == 1 && refused.stderr.contains("store.keep_rollback") && is_older(dir), "{refused:?}");
+    for keep_rollback in ["false", "true"] {
+        assert_eq!(upgrade(keep_rollback).stdout, "The store has format 0.7.\n");
+        assert!(!is_older(dir));
     }
 }

@@ -22,18 +22,3 @@ fn snapshots_alone_are_a_warning_at_start_and_in_doctor() {
         }
     }
 }
-
-#[test]
-fn an_older_format_is_a_warning_until_the_store_is_upgraded() {
-    let dir = tempfile::tempdir().unwrap();
-    let dir = dir.path();
-    stop_and_read_log(ServerProcess::start(dir, &["--port", "0"], &[("BELFRY__STORE__KEEP_ROLLBACK", "true")]));
-    for is_older in [true, false] {
-        let server = ServerProcess::start(dir, &["--port", "0"], &[]);
-        let [status, doctor] = ["status", "doctor"].map(|command| run(dir, &[command], &[]).stdout);
-        assert_eq!(run(dir, &["store", "upgrade"], &[]).code, 0);
-        for text in [status, doctor, stop_and_read_log(server)] {
-            assert_eq!(text.contains("has an older format"), is_older, "{text}");
-        }
-    }
-}

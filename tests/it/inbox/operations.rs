@@ -139,26 +139,19 @@ fn slow_a_sender_withdraws_by_any_id_or_key_that_it_has() {
 }
 
 #[test]
-fn slow_erasure_and_export_cover_both_formats() {
-    for keep_rollback in [true, false] {
-        let store = format!("store.sqlite.path = '{{dir}}/belfry.db'\nstore.keep_rollback = {keep_rollback}\n");
-        let server = LiveServer::start_with_store(Runtime::new().unwrap(), &store, CONFIG);
-        assert_eq!(
-            server.call("GET", "/v1/inbox/ann?class=receipt", None, None).0,
-            if keep_rollback { 409 } else { 200 }
-        );
-        server.wait_until_terminal(&send_to_inbox(&server, "a"));
-        define_workflow(&server, vec![json!({"name": "collect", "batch": {"window": "1s"}})], "cy");
-        server.post("/v1/workflows/note/trigger", "t", &json!({"to": {"recipients": ["ann"]}, "actor": "cy"}));
-        wait_for_titles(&server, "ann", "cya");
-        for (person, remaining) in [("cy", 1), ("ann", 0)] {
-            wait_until("the erasure is done", TIMEOUT, || {
-                (server.post("/v1/erasures", person, &json!({"recipient": person}))["done"] == true).then_some(())
-            });
-            let export = server.post("/v1/exports", "export", &json!({"recipient": "ann"}));
-            assert_eq!(export["inbox"].as_array().unwrap().len(), remaining);
-            assert_eq!(server.get(INBOX_PATH)["unread"], remaining);
-        }
+fn slow_erasure_and_export_cover_a_recipients_and_an_actors_messages() {
+    let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
+    server.wait_until_terminal(&send_to_inbox(&server, "a"));
+    define_workflow(&server, vec![json!({"name": "collect", "batch": {"window": "1s"}})], "cy");
+    server.post("/v1/workflows/note/trigger", "t", &json!({"to": {"recipients": ["ann"]}, "actor": "cy"}));
+    wait_for_titles(&server, "ann", "cya");
+    for (person, remaining) in [("cy", 1), ("ann", 0)] {
+        wait_until("the erasure is done", TIMEOUT, || {
+            (server.post("/v1/erasures", person, &json!({"recipient": person}))["done"] == true).then_some(())
+        });
+        let export = server.post("/v1/exports", "export", &json!({"recipient": "ann"}));
+        assert_eq!(export["inbox"].as_array().unwrap().len(), remaining);
+        assert_eq!(server.get(INBOX_PATH)["unread"], remaining);
     }
 }
 

@@ -81,20 +81,13 @@ fn a_missing_name_is_not_a_missing_address() {
 }
 
 #[test]
-fn an_app_must_be_text_and_like_profile_data_needs_format_0_4() {
-    let server = start("store.keep_rollback = true", "Hi {{ name }}");
-    for (app, expected, cause) in [(json!(7), 422, "/app"), (json!("shop"), 409, "keep_rollback")] {
-        let push =
-            json!({"class": "marketing", "channels": ["push"], "app": app, "content": {"push": {"title": "Hi"}}});
-        for (path, body) in
-            [("/v1/broadcasts", json!({"name": "sale", "notification": push})), ("/v1/topics/news/notifications", push)]
-        {
-            let (status, problem) = server.call("POST", path, Some("key"), Some(&body));
-            assert!(status == expected && problem.to_string().contains(cause), "{path}: {problem}");
-        }
+fn an_app_must_be_text() {
+    let server = start("", "Hi {{ name }}");
+    let push = json!({"class": "marketing", "channels": ["push"], "app": 7, "content": {"push": {"title": "Hi"}}});
+    for (path, body) in
+        [("/v1/broadcasts", json!({"name": "sale", "notification": push})), ("/v1/topics/news/notifications", push)]
+    {
+        let (status, problem) = server.call("POST", path, Some("key"), Some(&body));
+        assert!(status == 422 && problem.to_string().contains("/app"), "{path}: {problem}");
     }
-    let schedule = json!({"cron": "0 0 1 1 *", "time_zone": "UTC", "topic": "news", "notification": sale()});
-    assert_eq!(server.call("PUT", "/v1/schedules/news", None, Some(&schedule)).0, 409);
-    let path = create(&server, &json!({"class": "marketing", "channels": ["push"], "template": "sale"}));
-    assert_eq!(count_everyone(&server, &path), json!([0, 3, 0]));
 }

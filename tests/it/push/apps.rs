@@ -2,7 +2,6 @@
 
 use belfry_test_support::apns_sim::ApnsAction;
 use belfry_test_support::programs::{node, stdout_of};
-use belfry_test_support::redis::RedisServer;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -281,42 +280,4 @@ fn one_persons_invented_tokens_do_not_open_the_circuit() {
 fn slow_the_service_worker_reports_views_and_taps_from_another_origin() {
     let server = LiveServer::start(Runtime::new().unwrap(), "[http]\ncors_origins = ['*']\n", &[]);
     stdout_of(node(include_str!("service-worker.cjs")).args([&server.url(), KEY]));
-}
-
-#[test]
-fn nothing_that_version_0_3_would_misread_is_stored_while_a_rollback_is_possible() {
-    let redis = RedisServer::start_default();
-    let store = format!("store.kind = 'redis'\nstore.redis.url = '{}'\nstore.keep_rollback = true\n", redis.url());
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), &store, "");
-    register(&server, "phone", 1, json!({"app": "shop"}));
-    let to = json!({"recipient": "ann"});
-    let alert = json!({"title": "Hi"});
-    let activity = json!({"kind": "apns", "token": hex_token(2), "activity": "a"});
-    let for_app = request(&json!({"recipient": "ann", "app": "shop"}), &alert);
-    let mut for_apps_inbox = for_app.clone();
-    for_apps_inbox["channels"] = json!(["inbox"]);
-    let step = json!({"name": "a", "send": {"template": "welcome", "app": "shop"}});
-    for (method, path, body, expected) in [
-        ("PUT", "recipients/ann/devices/a", activity.clone(), 409),
-        ("POST", "recipients/ann/token", json!({"can": ["devices"], "app": "shop"}), 409),
-        (
-            "POST",
-            "recipients",
-            json!({"recipients": [{"id": "bob", "devices": [{"id": "d", "kind": "fcm", "token": "t"}]}]}),
-            409,
-        ),
-        ("PUT", "workflows/w", json!({"class": "transactional", "steps": [step]}), 409),
-        ("PUT", "schedules/s", json!({"cron": "0 0 1 1 *", "time_zone": "UTC", "notification": for_app}), 409),
-        ("POST", "notifications", for_app, 422),
-        ("POST", "notifications", for_apps_inbox, 422),
-        ("POST", "notifications", request(&json!({"devices": [activity], "activity": "a"}), &activity_update()), 422),
-        ("POST", "notifications", request(&to, &json!({"badge_from": "unread"})), 422),
-    ] {
-        let (status, problem) = server.call(method, &format!("/v1/{path}"), Some("key"), Some(&body));
-        assert!(status == expected && problem.to_string().contains("keep_rollback"), "{path}: {problem}");
-    }
-    assert_eq!(
-        delivery_states(&server.wait_until_terminal(&server.send("plain", &request(&to, &alert)))),
-        ["accepted"]
-    );
 }

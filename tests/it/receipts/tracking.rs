@@ -6,8 +6,7 @@ use belfry_test_support::smtp_stub::{ReceivedEmail, SmtpAction, SmtpScript, Smtp
 use serde_json::{Value, json};
 
 use super::{
-    ReceiptFixture, ReceiptRequest, SIGNED_RECEIPTS_CONFIG, SIGNING_KEY, base_config, email_request, new_runtime,
-    receipt_count,
+    ReceiptFixture, ReceiptRequest, SIGNED_RECEIPTS_CONFIG, SIGNING_KEY, base_config, email_request, receipt_count,
 };
 use crate::dashboard::session::Session;
 use crate::engagement::{TARGET, delivery, email, visit};
@@ -44,26 +43,6 @@ fn a_providers_events_are_recorded_once_from_the_start_except_for_security_mail(
         }
     }
     assert_eq!(["applied", "repeat", "ignored"].map(|fate| receipt_count(&fixture.server, fate)), [2, 1, 6]);
-}
-
-#[test]
-fn an_upgraded_store_counts_a_providers_events_unless_rollback_is_kept() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = format!("store.sqlite.path = '{}'\n", dir.path().join("belfry.db").display());
-    let start =
-        |store: &str| ReceiptFixture::with_store(new_runtime(), Some(store), SIGNED_RECEIPTS_CONFIG, SIGNING_KEY);
-    let mut fixture = start(&format!("{store}store.keep_rollback = true\n"));
-    let (id, email) = fixture.submit_until_accepted(&email_request("receipt", "ann@example.com"));
-    fixture.post_ok(&ReceiptRequest::event(&email, "opened"));
-    assert!(delivery(&fixture.server, &id)["opened_at"].is_null());
-    let unmeasured = Session::sign_in(&fixture.server).get("choices")["unmeasured"].take();
-    assert_eq!(unmeasured, json!(["opened", "clicked", "unsubscribed"]));
-
-    fixture.server.stop();
-    let fixture = start(&store);
-    assert_ne!(Session::sign_in(&fixture.server).get("choices")["unmeasured"], unmeasured);
-    fixture.post_ok(&ReceiptRequest::event(&email, "opened"));
-    assert!(delivery(&fixture.server, &id)["opened_at"].is_string());
 }
 
 #[test]

@@ -14,6 +14,7 @@ use belfry_core::ports::records::{
 use belfry_core::ports::topics::{
     RecipientTopic, Subscriber, SubscriberChangeCounts, SubscriberChanges, TopicPage, TopicStore, TopicSummary,
 };
+use belfry_core::work_queue::Tier;
 use belfry_domain::{Key, UnixMs};
 
 use super::bugs::Bug;
@@ -83,8 +84,8 @@ fn is_queued_in(transaction: &Transaction, queues: [WorkQueue; 2]) -> bool {
 }
 
 pub(super) fn puts_in_queue(write: &RecordWrite, queues: [WorkQueue; 2]) -> bool {
-    let shared = write.due.and_then(|due| Some(WorkQueue::new(due.queue.tier(), None, due.queue.kind()?)));
-    shared.is_some_and(|queue| queues.contains(&queue))
+    let describe = |queue: WorkQueue| (queue.tier() == Tier::Bulk, queue.kind());
+    write.due.is_some_and(|due| queues.map(describe).contains(&describe(due.queue)))
 }
 
 fn writes_trigger(transaction: &Transaction) -> bool {

@@ -11,7 +11,6 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
 use belfry_core::ports::schedules::Schedule;
-use belfry_core::store_format::FormatGate;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::StopRequest;
@@ -266,7 +265,6 @@ impl SimRun {
         let policy = self.policy(node, &receipt_tx);
         let mut deps = EngineDeps {
             deliveries: self.start_history(faulty_store.clone()),
-            format: FormatGate::current(),
             loss_gate: Arc::default(),
             vault: None,
             wake_queue: Arc::default(),

@@ -233,15 +233,6 @@ fn a_reply_to_a_workflow_names_the_trigger_with_its_data() {
 }
 
 #[test]
-fn no_text_is_stored_while_an_earlier_release_may_open_the_store() {
-    let replies = Replies::start(&format!("{SQLITE}store.keep_rollback = true\n")).add_sinks();
-    replies.send("ann", &json!({"phone": ANN_PHONE}));
-    replies.reply("SM1", ANN_PHONE, MAIN_SENDER, "STOP");
-    assert_eq!(replies.app.server.get("/v1/suppressions")["data"].as_array().unwrap().len(), 1);
-    assert_eq!(replies.stored_texts(ANN_PHONE), [""; 0]);
-}
-
-#[test]
 fn slow_a_late_reply_has_no_subject_and_is_published_only_if_one_tenant_used_the_sender() {
     let mut replies = Replies::start(SQLITE).add_sinks();
     replies.app.server.put("/v1/brands/default", &json!({"name": "School"}));

@@ -102,29 +102,3 @@ fn a_template_is_validated_previewed_and_sent_unless_turned_off() {
     let deliveries = &server.wait_until_terminal(&server.send("off", &body))["deliveries"];
     assert_eq!([&deliveries[0]["state"], &deliveries[1]["state"]], ["suppressed", "accepted"]);
 }
-
-#[test]
-fn the_channel_is_stored_nowhere_while_a_rollback_is_possible() {
-    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
-    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, "");
-    let notification = request(&json!({"text": "Hello"}));
-    assert_refused(&server, &notification, "/channels", "version 0.2");
-    assert_eq!(publish_code_template(&server), 409);
-    let content = json!({"sms": "Hi", "whatsapp": {"text": "Hi"}});
-    server.send("sms", &json!({"class": "transactional", "to": {"phone": ANN}, "content": content}));
-    let files =
-        ["belfry.db", "belfry.db-wal"].map(|name| std::fs::read(server.dir.path().join(name)).unwrap()).concat();
-    let stored = String::from_utf8_lossy(&files);
-    assert!(stored.contains(r#""inline":{"sms":"Hi"}"#));
-    let broadcast = json!({"class": "receipt", "channels": ["whatsapp"], "content": notification["content"]});
-    for (method, path, body) in [
-        ("PUT", "/v1/preferences/ann", json!({"every": {"whatsapp": false}})),
-        ("POST", "/v1/suppressions", json!({"channel": "whatsapp", "address": ANN})),
-        ("POST", "/v1/pauses", json!({"what": "channel", "name": "whatsapp"})),
-        ("PUT", "/v1/schedules/daily", json!({"cron": "0 8 * * *", "time_zone": "UTC", "notification": notification})),
-        ("POST", "/v1/broadcasts", json!({"name": "News", "notification": broadcast})),
-    ] {
-        let (status, problem) = server.call_with_retries(method, path, Some("key"), Some(&body));
-        assert_eq!(status, 409, "{path}: {problem}");
-    }
-}

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use belfry_core::policy::{Policy, Route};
 use belfry_core::ports::deliveries::{NewNotification, Owner};
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::categories::find_class;
 use belfry_domain::notification::{Fingerprint, WorkflowOrigin};
 use belfry_domain::timeline::EntryPoint;
@@ -25,7 +24,6 @@ use crate::IntakeService;
 use crate::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries, plan_notification};
 use crate::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
 use crate::refusal::Refusal;
-use crate::rollout;
 use crate::stored_recipients::RequestContext;
 use crate::submission::{Submission, ValidationContext, find_problems, validate_request};
 use crate::unreadable;
@@ -203,8 +201,7 @@ impl IntakeService {
         let validation = self.validation_context(&policy, context, self.platform.clock.now());
         let mut candidate = self.validate_and_plan((id, arrival.via), validation, arrival, node, None).await;
         if let Ok(Some(planned)) = &mut candidate.plan {
-            planned.notification.provider_test =
-                self.platform.format.is_known_to_allow(StoreFormat::V0_5).then_some(true);
+            planned.notification.provider_test = Some(true);
         }
         candidate
     }
@@ -299,9 +296,7 @@ impl IntakeService {
         let messages = std::mem::take(&mut submission.messages).into_iter().zip(hashes);
         let mut planned = plan_notification(submission, deliveries, id, arrival, fingerprint, context);
         // Otherwise a caller's message with this group could pass for a test that version 0.4 stored.
-        if planned.notification.group.as_deref() == Some(Notification::PROVIDER_TEST_GROUP)
-            && self.platform.format.is_known_to_allow(StoreFormat::V0_5)
-        {
+        if planned.notification.group.as_deref() == Some(Notification::PROVIDER_TEST_GROUP) {
             planned.notification.provider_test = Some(false);
         }
         if self.worker.get().is_none()
@@ -328,7 +323,6 @@ impl IntakeService {
     ) -> ValidationContext<'a> {
         ValidationContext {
             id: None,
-            format: &self.platform.format,
             now,
             policy,
             content_check: &*self.content_check,
@@ -342,7 +336,6 @@ impl IntakeService {
             send_at: None,
             people: None,
             relayed: None,
-            rules: rollout::render_rules(&self.platform.format),
         }
     }
 

@@ -5,15 +5,12 @@ use std::sync::Weak;
 use belfry_core::observe::AcceptTrace;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{AcceptResult, NewNotification};
-use belfry_core::store_format::StoreFormat;
-use belfry_core::store_rules::collapse::shared_collapse_groups_of;
 use belfry_domain::NotificationId;
 use belfry_request::caller::Caller;
 
 use crate::Candidate;
 use crate::IntakeService;
 use crate::response::AcceptOutcome;
-use crate::rollout;
 use crate::service::duplicates::{IntentSummary, StoredIntent};
 use crate::submission::warnings;
 use crate::unreadable;
@@ -35,9 +32,6 @@ impl IntakeService {
         if let Some(error) = candidates.iter().find_map(|candidate| unreadable::store_error(candidate.problems())) {
             return Err(error);
         }
-        rollout::require_format_for_channels(&self.platform.format, &mut candidates).await?;
-        rollout::require_format_for_people(&self.platform.format, &mut candidates).await?;
-        rollout::require_format_0_7(&self.platform.format, &mut candidates).await?;
         self.bind_endpoints(caller, &mut candidates).await?;
         self.require_slack_connections(&mut candidates).await?;
         // A batch is small enough to be searched linearly. If an id occurs more than once, its first entry is used.
@@ -110,9 +104,6 @@ impl IntakeService {
         if !due_entries.is_empty() {
             Box::pin(usage.record(&caller.owner(), &due_entries)).await;
         }
-        if batch.iter().any(|planned| planned.notification.collapse.is_some()) {
-            Box::pin(self.keep_shared_groups_before_format_0_5(&mut batch)).await?;
-        }
         let consent = self.check_consent(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;
         let mut summaries: Vec<IntentSummary> = batch
@@ -153,18 +144,6 @@ impl IntakeService {
             BatchEntry { id, intent, has_outcome: false }
         });
         Ok(entries.collect())
-    }
-
-    /// Version 0.4 finds a newer version only in the collapse group that all workspaces share.
-    async fn keep_shared_groups_before_format_0_5(&self, batch: &mut [NewNotification]) -> Result<(), StoreError> {
-        let has_version = batch.iter().flat_map(|planned| &planned.collapse_groups).any(Option::is_some);
-        if has_version && !self.platform.format.allows(StoreFormat::V0_5).await? {
-            for planned in batch {
-                planned.collapse_groups =
-                    shared_collapse_groups_of(&planned.notification, &planned.deliveries, &self.platform.secret);
-            }
-        }
-        Ok(())
     }
 
     /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise

@@ -1,7 +1,6 @@
 //! Leaves browsers out of a push that they would not display.
 
 use belfry_core::message::{PushType, RenderedContent};
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::ChannelKind;
 use belfry_domain::notification::ChannelSkipReason;
 use belfry_request::fields::{FieldProblem, ProblemKind};
@@ -16,7 +15,7 @@ pub(super) fn is_hidden_in_browser(slot: &AddressSlot, message: &RenderedContent
 }
 
 /// Removes the browsers from a submission. If nothing is left, returns the problem of a recipient without a device.
-pub(super) fn leave_out_browsers(submission: &mut Submission<'_>, format: &FormatGate) -> Option<FieldProblem> {
+pub(super) fn leave_out_browsers(submission: &mut Submission<'_>) -> Option<FieldProblem> {
     for index in (0..submission.slots.len()).rev() {
         if submission.slots[index].channel == ChannelKind::WebPush {
             submission.slots.remove(index);
@@ -26,10 +25,7 @@ pub(super) fn leave_out_browsers(submission: &mut Submission<'_>, format: &Forma
             }
         }
     }
-    // The note alone is no reason to raise the format.
-    if format.is_known_to_allow(StoreFormat::V0_4) {
-        submission.skipped_channels.insert(ChannelKind::WebPush.name().to_owned(), ChannelSkipReason::Unsupported);
-    }
+    submission.skipped_channels.insert(ChannelKind::WebPush.name().to_owned(), ChannelSkipReason::Unsupported);
     let detail = "has only browsers, which get no push that displays nothing; give the push a title or a body";
     submission.slots.is_empty().then(|| FieldProblem::new("/to", detail).with_kind(ProblemKind::MissingAddress))
 }

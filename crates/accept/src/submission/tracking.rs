@@ -1,6 +1,5 @@
 //! Decides whether a new notification's email is tracked. If tracking cannot work, the email is sent without it.
 
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::categories::SECURITY_TEMPLATES;
 use belfry_domain::ChannelKind;
 use belfry_domain::engagement::is_trackable_class;
@@ -26,10 +25,5 @@ pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationCont
     }
     let track =
         track.or_else(|| Some(links.pages.get(&class.name)?.track.clone())).filter(|track| !track.is_empty())?;
-    // Version 0.2 would send a copy without tracking, and answer the links with 404.
-    if let Err(blocker) = Box::pin(context.format.raise(StoreFormat::V0_3)).await.ok()? {
-        context.link_sealer.report_skipped_tracking(blocker.message());
-        return None;
-    }
-    Some(Box::new(context.link_sealer.freeze_tracking(context.policy, track, context.rules)))
+    Some(Box::new(context.link_sealer.freeze_tracking(context.policy, track)))
 }

@@ -28,7 +28,7 @@ use crate::push_types::{TokenSelection, rendered_push_type};
 use crate::refusal::Refusal;
 use crate::request::NewNotification;
 use crate::stored_recipients::channels_left_to_profile;
-use crate::{channels, digest_items, push, recent_renders, rollout, send_window, unreadable};
+use crate::{channels, digest_items, push, recent_renders, send_window, unreadable};
 
 /// Validates one request, regardless of the region it belongs to.
 pub(crate) async fn validate_in_any_region<'a>(
@@ -101,7 +101,7 @@ async fn validate_once<'a>(
     let is_digest_class = class.is_some_and(|class| context.is_digest_class(class));
     let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
     let safe_channels = context.request_context.recipients.channels_safe_from_loss(&parsed_to.to);
-    let mut profile_channels = channels_left_to_profile(&parsed_to.to, context.format);
+    let mut profile_channels = channels_left_to_profile(&parsed_to.to);
     let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to, tokens);
     let ParsedRecipient { to, locale, time_zone } = parsed_to;
     let names_recipient = to.recipient.is_some();
@@ -243,7 +243,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             warnings::check_placeholders(&submission.inputs.source, &mut submission.warnings);
         }
         if self.is_hidden_in_browsers
-            && let Some(problem) = browsers::leave_out_browsers(&mut submission, self.context.format)
+            && let Some(problem) = browsers::leave_out_browsers(&mut submission)
         {
             return Err(Refusal { too_old: false, transient: true, errors: vec![problem] });
         }
@@ -313,16 +313,6 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         let tenant = &context.request_context.caller.tenant;
         let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
         let renderer = context.content_check;
-        if context.rules < RenderRules::V5 && frozen.people.is_some() {
-            match Box::pin(rollout::depends_on_attribute_rules(renderer, requester, frozen, slots)).await {
-                Ok(true) => frozen.source.set_template_rules(RenderRules::V5),
-                Ok(false) => {}
-                Err(timeouts) => {
-                    timeouts.into_iter().for_each(|problem| self.problems.add_transient(problem));
-                    return None;
-                }
-            }
-        }
         let inputs = &*frozen;
         let mut has_unread_badge = false;
         let mut unsupported_problem = None::<FieldProblem>;
@@ -426,7 +416,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
                 let data = RawValue::from_string(data).ok()?;
                 let cells = self.context.cells.cloned();
                 let cells = if is_digest_class { Cells::for_digest(vec![cells]) } else { cells }.map(Box::new);
-                Some(ContentSource::Template { template, data, envelope, cells, rules: self.context.rules })
+                Some(ContentSource::Template { template, data, envelope, cells, rules: RenderRules::CURRENT })
             }
             Err(problem) => {
                 self.problems.add_transient(problem);

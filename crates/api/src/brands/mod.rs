@@ -10,7 +10,6 @@ use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{Policy, Route};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::slack::connections::ConnectionRef;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::NewBrand;
 use belfry_directory::views::BrandView;
 use belfry_domain::{ChannelKind, Key};
@@ -94,10 +93,6 @@ pub(crate) async fn put(
     let change = api.parse_fields(request, parse).await?;
     if change.presumes_workspace() && api.call_store("brand", brands.workspace(&owner, Some(&id))).await?.is_none() {
         return Err(Problem::invalid(vec![FieldProblem::new("/defaults", "apply only with `workspace: true`")]));
-    }
-    let requested = change.apply_to(None);
-    if requested.workspace || !requested.defaults.is_empty() {
-        api.require_format(StoreFormat::V0_3, "workspace").await?;
     }
     let is_expected = |stored: Option<&brand::Brand>| precondition.allows(stored, &change.apply_to(stored));
     let store_brand = async {

@@ -10,7 +10,6 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use belfry_accept::references::References;
-use belfry_accept::rollout::find_newer_field;
 use belfry_core::ports::broadcasts::MAX_BROADCASTS;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::{BroadcastError, BroadcastState};
@@ -70,9 +69,6 @@ pub async fn create(
         api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &node, &mut warnings).await;
     let outcome = match parsed {
         Ok((new_broadcast, content)) => {
-            if let Some((format, field)) = find_newer_field(node.source()) {
-                api.require_format(format, field).await?;
-            }
             api.call_store("create_broadcast", api.deps.broadcasts.create(new_broadcast, &content)).await?
         }
         // An invalid request may still be a duplicate of one that was accepted before its brand or template was

@@ -6,7 +6,6 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_core::brand::parse_id;
 use belfry_core::category::{MAX_CATEGORIES, MAX_NAMES, PutCategoryResult};
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::categories::NewCategory;
 use belfry_directory::views::CategoryView;
 use belfry_request::fields::{FieldProblem, Problems};
@@ -83,7 +82,6 @@ pub(crate) async fn put(
         new.validate(&name, &catalog, problems)
     };
     let category = api.parse_fields(request, parse).await?;
-    api.require_format(StoreFormat::V0_3, "category").await?;
     let store = async {
         let put = api.directory.categories.put_if(&owner, &category, |stored| precondition.allows(stored, &category));
         match api.call_store("category", put).await?.ok_or_else(Precondition::failure)? {

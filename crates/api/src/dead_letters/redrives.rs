@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_domain::redrive::{RedriveCommand, RedriveCounts, RedriveOptions, RedriveVerdict};
 use belfry_request::caller::Caller;
@@ -212,9 +211,6 @@ pub(crate) async fn create(
 ) -> Result<(StatusCode, Json<RedriveView>), Problem> {
     let request_key = idempotency_key(request.headers())?;
     let (filter, options) = api.parse_fields(request, validate_request).await?;
-    if let Some(field) = filter.newer_field() {
-        api.require_format(StoreFormat::V0_5, field).await?;
-    }
     match api
         .call_store(
             "dead_letters",

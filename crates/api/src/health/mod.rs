@@ -121,7 +121,6 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
     if verbose && store_ok && !draining {
         checks.extend(workers_check(&api).await);
         checks.extend(configuration_check(&api).await);
-        checks.extend(format_check(&api).await);
         checks.extend(history_loss_check(&api).await);
     }
     if verbose {
@@ -144,22 +143,6 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
 fn store_parts_check(unavailable_parts: &[String]) -> Option<Check> {
     let detail = unavailable_parts.join("; ").into();
     (!unavailable_parts.is_empty()).then_some(Check { name: "store_parts".into(), ok: false, detail, took_ms: 0 })
-}
-
-/// The warning about an older store format, without its subject. Callers put "the store" before it.
-pub const OLDER_FORMAT_WARNING: &str = "has an older format, so some bug fixes are still off: for example, a deleted \
-    recipient gets their scheduled messages. Once every node is upgraded and none has store.keep_rollback, run \
-    belfry store upgrade; see docs/upgrades.md#store-format";
-
-/// Reports that features wait for a newer store format.
-async fn format_check(api: &SharedApi) -> Option<Check> {
-    let format = api.call_store("markers", api.platform.format.read()).await.ok()?;
-    Some(Check {
-        name: "store_format".into(),
-        ok: true,
-        detail: format.describe_waiting_features()?.into(),
-        took_ms: 0,
-    })
 }
 
 /// Reports the history database. Readiness is unaffected, because accepting and sending do not need that database.

@@ -9,7 +9,6 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_domain::{Key, UnixMs};
 use belfry_inbox::Filter;
 
-use super::record_inboxes;
 use crate::problem::Problem;
 use crate::request::auth::Permission;
 use crate::request::path::Id;
@@ -60,7 +59,7 @@ impl<P: Permission> InboxAccess<P> {
         if self.scope.selects_all() {
             return Ok(ids);
         }
-        let messages = api.call_store("inbox", record_inboxes(api).await?.find(&self.recipient_ref, &ids)).await?;
+        let messages = api.call_store("inbox", api.deps.inboxes.find(&self.recipient_ref, &ids)).await?;
         Ok(messages.iter().filter(|message| self.scope.matches(&message.group)).map(|message| message.id).collect())
     }
 
@@ -69,6 +68,6 @@ impl<P: Permission> InboxAccess<P> {
         if self.scope.selects_all() {
             return Ok(total);
         }
-        Ok(api.call_store("inbox", record_inboxes(api).await?.counts(&self.recipient_ref, &self.scope)).await?.unread())
+        Ok(api.call_store("inbox", api.deps.inboxes.counts(&self.recipient_ref, &self.scope)).await?.unread())
     }
 }

@@ -2,7 +2,6 @@
 
 use axum::Json;
 use axum::extract::{Request, State};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::inbox::MessageState;
 use belfry_domain::{Key, UnixMs};
 use belfry_inbox::{MAX_PAGE_SIZE, MarkAllRequest, Message};
@@ -15,7 +14,7 @@ use utoipa::ToSchema;
 
 use super::access::InboxAccess;
 use super::filters::{self, MAX_LIST_CHARS, MAX_NAME_CHARS};
-use super::{Unread, parse_message_id, record_inboxes};
+use super::{Unread, parse_message_id};
 use crate::annotations::InboxProblems;
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
@@ -110,10 +109,7 @@ pub(crate) async fn mark_all(
         })
         .await?;
     request.filter = access.restrict(request.filter)?;
-    if request.filter.app.is_some() {
-        api.require_format(StoreFormat::V0_4, "app").await?;
-    }
-    let inboxes = record_inboxes(&api).await?;
+    let inboxes = &api.deps.inboxes;
     if attempt.has_key() {
         let version = api.call_store("inbox", inboxes.version(&access.recipient_ref)).await?;
         request.as_of = Some(attempt.select(&api, "version", version).await?);
@@ -143,7 +139,7 @@ pub(crate) async fn delete(
 ) -> Result<Json<Unread>, Problem> {
     let ids = api.parse_fields(request, |InboxDeletion { ids }, _| Some(ids)).await?;
     let ids = access.reachable(&api, ids).await?;
-    let update = record_inboxes(&api).await?.delete(&access.recipient_ref, &ids, &api.features.inbox);
+    let update = api.deps.inboxes.delete(&access.recipient_ref, &ids, &api.features.inbox);
     Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }
 
@@ -168,7 +164,7 @@ pub(crate) async fn snooze(
 ) -> Result<Json<Unread>, Problem> {
     let (ids, until) = api.parse_fields(request, |InboxSnooze { ids, until }, _| Some((ids, until?))).await?;
     let ids = access.reachable(&api, ids).await?;
-    let inboxes = record_inboxes(&api).await?;
+    let inboxes = &api.deps.inboxes;
     let messages = api.call_store("inbox", inboxes.find(&access.recipient_ref, &ids)).await?;
     if let Some(expiry) = messages.iter().map(|message| message.expires_at).min().filter(|expiry| *expiry <= until) {
         return Err(invalid("/until", &format!("must be before {}, when a message expires", rfc3339(expiry))));
@@ -201,7 +197,7 @@ pub(crate) async fn complete(
             Some((id?, action?, completed.unwrap_or(true)))
         })
         .await?;
-    let inboxes = record_inboxes(&api).await?;
+    let inboxes = &api.deps.inboxes;
     let message = api.call_store("inbox", inboxes.find(&access.recipient_ref, &[id])).await?.pop();
     let message = message.filter(|message| access.scope.matches(&message.group));
     if !has_action(&message.ok_or_else(|| invalid("/id", NOT_IN_INBOX))?, &action) {

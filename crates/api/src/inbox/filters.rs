@@ -7,8 +7,8 @@ use belfry_inbox::{Filter, Group};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::GROUP_FILTERS;
 use super::access::InboxAccess;
-use super::{GROUP_FILTERS, record_inboxes};
 use crate::annotations::InboxProblems;
 use crate::problem::Problem;
 use crate::request::auth::CanReadOrSend;
@@ -90,6 +90,6 @@ pub(crate) async fn counts(
     let mut params = QueryParams::from_uri(&uri, GROUP_FILTERS);
     let filter = access.restrict(read(&mut params))?;
     params.finish()?;
-    let counts = api.call_store("inbox", record_inboxes(&api).await?.counts(&access.recipient_ref, &filter)).await?;
+    let counts = api.call_store("inbox", api.deps.inboxes.counts(&access.recipient_ref, &filter)).await?;
     Ok(Json(InboxCounts { unread: counts.unread(), groups: counts.0.into_iter().map(Into::into).collect() }))
 }

@@ -16,7 +16,7 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_directory::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
 use belfry_domain::Key;
 use belfry_domain::inbox::MessageState;
-use belfry_inbox::{Filter, Folder, MAX_PAGE_SIZE, Message, PageQuery, RecordInboxes};
+use belfry_inbox::{Folder, MAX_PAGE_SIZE, Message, PageQuery};
 use belfry_request::instant::rfc3339;
 use belfry_request::object::request;
 use serde::Serialize;
@@ -26,13 +26,13 @@ use utoipa::ToSchema;
 use self::access::InboxAccess;
 use crate::annotations::{InboxProblems, closed_sets};
 use crate::paging::{NOT_FROM_PAGE, NextPage};
-use crate::problem::{Code, Problem};
+use crate::problem::Problem;
 use crate::recipients::token::{issue_token, token_lifetime};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::path::Id;
 use crate::request::query::{self, QueryParams};
-use crate::state::{Api, SharedApi};
+use crate::state::SharedApi;
 
 pub(super) const LIST_ROUTE: &str = "/v1/inbox/{recipient}";
 pub(super) const STATE_ROUTE: &str = "/v1/inbox/{recipient}/state";
@@ -48,13 +48,6 @@ pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor", "snoozed", "br
 pub(super) const GROUP_FILTERS: &[&str] = &["brand", "app", "class", "category"];
 pub(super) const STREAM_FILTERS: &[&str] = &["brand", "app"];
 const INVALID_STATE_MESSAGE: &str = "must be unread, read or archived";
-
-/// Returns the operations that version 0.2 lacks, or why they are not available yet.
-async fn record_inboxes(api: &Api) -> Result<&RecordInboxes, Problem> {
-    api.call_store("inbox", api.deps.inboxes.as_records()).await?.map_err(|blocker| {
-        Problem::new(Code::InvalidState, format!("This request cannot be served yet: {}.", blocker.message()))
-    })
-}
 
 /// Serves the notification bell widget's script, which any page may load.
 pub(super) async fn serve_widget_script() -> Response {
@@ -228,9 +221,6 @@ pub(crate) async fn list(
     }
     let filter = access.restrict(filters::read(&mut params))?;
     params.finish()?;
-    if filter != Filter::default() {
-        record_inboxes(&api).await?;
-    }
     let folders = match state {
         Some(state) => vec![state.into()],
         None if is_snoozed => vec![Folder::Snoozed],

@@ -13,7 +13,7 @@ use futures::{StreamExt, stream};
 use serde_json::json;
 
 use super::access::InboxAccess;
-use super::{InboxMessage, STREAM_FILTERS, Unread, filters, record_inboxes};
+use super::{InboxMessage, STREAM_FILTERS, Unread, filters};
 use crate::annotations::InboxProblems;
 use crate::connection_slots::CountedAsStream;
 use crate::problem::{Code, Problem};
@@ -45,11 +45,7 @@ impl InboxStream {
     async fn load_events(&mut self) -> Result<Vec<Event>, Problem> {
         let api = &self.api;
         let recipient = &self.access.recipient_ref;
-        let changes = if self.filter.selects_all() {
-            api.call_store("inbox", api.deps.inboxes.changes(recipient, self.position)).await?
-        } else {
-            api.call_store("inbox", record_inboxes(api).await?.changes(recipient, self.position, &self.filter)).await?
-        };
+        let changes = api.call_store("inbox", api.deps.inboxes.changes(recipient, self.position, &self.filter)).await?;
         let new_event = |name, version: u64| Event::default().event(name).id(version.to_string());
         let mut events = Vec::from_iter(changes.is_reset.then(|| Event::default().event("reset").json_data(json!({}))));
         events.extend(changes.events.into_iter().map(|(version, event)| match event {

@@ -4,10 +4,9 @@ use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::NotificationId;
 use belfry_domain::workflow::TriggerId;
-use belfry_inbox::{RecordInboxes, WithdrawalScope};
+use belfry_inbox::{Inboxes, WithdrawalScope};
 use belfry_request::caller::Caller;
 use belfry_request::fields::Problems;
 use belfry_request::object::request;
@@ -18,7 +17,6 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::filters::MAX_NAME_CHARS;
-use super::record_inboxes;
 use crate::annotations::InboxProblems;
 use crate::notifications::cancellations::is_zero;
 use crate::problem::Problem;
@@ -93,7 +91,7 @@ impl NewWithdrawal {
         Some(self)
     }
 
-    async fn apply(mut self, api: &Api, inboxes: &RecordInboxes, caller: &Caller) -> Result<Withdrawn, StoreError> {
+    async fn apply(mut self, api: &Api, inboxes: &Inboxes, caller: &Caller) -> Result<Withdrawn, StoreError> {
         let owner = caller.owner();
         if let Some(key) = &self.idempotency_key {
             let Caller { tenant, environment, namespace, .. } = caller;
@@ -119,10 +117,9 @@ async fn withdraw_by_cancel_key(
     workflow: &str,
     request: CancelRequest,
 ) -> Result<Withdrawn, Problem> {
-    let inboxes = record_inboxes(api).await?;
+    let inboxes = &api.deps.inboxes;
     let cancellations = &api.deps.workflows.cancellations;
     if request.sequence.is_some() {
-        api.require_format(StoreFormat::V0_5, "sequence").await?;
         api.call_store("inbox", cancellations.store_sequence(owner, workflow, &request)).await?;
     }
     let triggers = api.call_store("inbox", cancellations.select(owner, workflow, &request.cancel_key)).await?;
@@ -167,7 +164,7 @@ pub(crate) async fn withdraw(
             let request = CancelRequest { cancel_key, recipients: None, sequence };
             withdraw_by_cancel_key(&api, &attempt, &auth.caller.owner(), &workflow, request).await?
         }
-        by_id => api.call_store("inbox", by_id.apply(&api, record_inboxes(&api).await?, &auth.caller)).await?,
+        by_id => api.call_store("inbox", by_id.apply(&api, &api.deps.inboxes, &auth.caller)).await?,
     };
     // A tenant that has changed region has messages in both.
     let Some(home) = (api.deps.policy)().regions.tenant_home(&auth.caller.tenant) else {

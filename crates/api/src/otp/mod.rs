@@ -9,7 +9,7 @@ use belfry_domain::login_code::{CodeCheckResponse, CodeRequestError, CodeVerdict
 use belfry_domain::timeline::EntryPoint;
 use belfry_request::instant::rfc3339;
 use belfry_request::object::request;
-use belfry_service::otp::{CodeHolder, CodeUnavailable, NewCode, binding_text, scope_part};
+use belfry_service::otp::{CodeHolder, NewCode, binding_text, scope_part};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -20,7 +20,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed, traceparent};
-use crate::state::{SharedApi, needs_upgrade_problem};
+use crate::state::SharedApi;
 use crate::warnings::WarningHeaders;
 
 #[derive(Serialize, ToSchema)]
@@ -99,15 +99,10 @@ pub async fn send(
     Ok(with_replay_header((StatusCode::ACCEPTED, warnings, Json(CodeSent { expires_at, notification })), replayed))
 }
 
-pub fn code_request_problem(api: &SharedApi, error: CodeUnavailable) -> Problem {
+pub fn code_request_problem(api: &SharedApi, error: CodeRequestError) -> Problem {
     let (code, cause, until) = match error {
-        CodeUnavailable::BindingBlocked(blocker) => return needs_upgrade_problem("binding", blocker),
-        CodeUnavailable::Throttled(CodeRequestError::RateLimited(until)) => {
-            (Code::TooManyCodes, "Too many codes were requested", until)
-        }
-        CodeUnavailable::Throttled(CodeRequestError::Locked(until)) => {
-            (Code::CodesLocked, "Too many incorrect codes were entered", until)
-        }
+        CodeRequestError::RateLimited(until) => (Code::TooManyCodes, "Too many codes were requested", until),
+        CodeRequestError::Locked(until) => (Code::CodesLocked, "Too many incorrect codes were entered", until),
     };
     let detail = format!("{cause} for this recipient and purpose. No code can be sent before {}.", rfc3339(until));
     Problem { retry_after_secs: until.since(api.deps.clock.now()).as_secs() + 1, ..Problem::new(code, detail) }

@@ -6,8 +6,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::pauses::{PauseId, PauseRecord};
-use belfry_core::store_format::StoreFormat;
-use belfry_domain::pause::{Pause, PauseTarget};
+use belfry_domain::pause::Pause;
 use belfry_request::fields::FieldProblem;
 use belfry_request::instant::rfc3339;
 use belfry_service::pauses::{NewPause, PauseWithCount, limit_reached_message};
@@ -156,11 +155,6 @@ pub async fn put(
     let tenant = tenant_scope(&auth.key)?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let new_pause = api.deps.pauses.parse(&parse_json(&body.bytes)?, tenant, &auth.key.id).map_err(Problem::invalid)?;
-    if let PauseTarget::Channel(channel) = new_pause.pause.target
-        && channel.spec().needs_new_format
-    {
-        api.require_format(StoreFormat::V0_3, channel.name()).await?;
-    }
     let saved = api.call_store("pause", api.deps.pauses.set_pause(new_pause, tenant)).await?;
     let saved = saved.ok_or_else(|| Problem::new(Code::TooManyPauses, limit_reached_message()))?;
     let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };

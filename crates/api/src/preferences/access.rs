@@ -7,7 +7,6 @@ use belfry_core::brand::{self, Brand, DEFAULT_BRAND};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::SET_WITH_RECIPIENT_TOKEN;
 use belfry_core::ports::suppressions::SuppressionEntry;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::UNKNOWN_BRAND;
 use belfry_directory::categories::Catalog;
 use belfry_directory::preferences::request::{NewConsent, PreferencesPatch, PreferencesRequest};
@@ -138,11 +137,6 @@ impl PreferenceAccess {
         if is_response {
             change.replace_quiet_hours();
         }
-        if change.has_row_only() {
-            api.require_format(StoreFormat::V0_4, "row_only").await?;
-        } else if let Some(field) = change.new_field() {
-            api.require_format(StoreFormat::V0_3, field).await?;
-        }
         let is_kept = |name: &str| workspace.is_none() && catalog.categories.find(name).is_some();
         self.store(api, |preferences| preferences.edit(workspace, |settings| change.replace(settings, is_kept))).await
     }
@@ -155,9 +149,6 @@ impl PreferenceAccess {
             Some(PreferencesRequest::read_known(body, &fields, problems)?.validate_patch(&catalog, problems))
         })
         .map_err(Problem::invalid)?;
-        if let Some(field) = settings.new_field().or_else(|| screen.as_ref()?.new_field()) {
-            api.require_format(StoreFormat::V0_3, field).await?;
-        }
         let workspace = self.scope.workspace.as_deref();
         // The screens of version 0.4 have a token, and send neither `row_only` nor `class_enabled`.
         if screen.is_none() && self.key_id.is_some() {
@@ -198,7 +189,6 @@ impl PreferenceAccess {
                 "A token with a brand cannot lift an unsubscribe from all workspaces.",
             ));
         }
-        api.require_format(StoreFormat::V0_3, "resubscribe").await?;
         let mut opt_outs = Vec::from_iter(snapshot.unsubscribes(kind, channel).map(|entry| entry.since));
         if !snapshot.precedence(kind).decide(channel).is_on {
             opt_outs.extend(snapshot.last_change.as_ref().map(|(at, _)| *at));

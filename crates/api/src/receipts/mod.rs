@@ -4,8 +4,6 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::callback::{Callback, CallbackEvent, InboundMessage, UnverifiedCallbackError};
 use belfry_core::ports::mail_receipts::{MailReceipt, MailReceiptError, ReceiptEvent, ReceiptOutcome, ReceiptPayload};
-use belfry_core::store_format::StoreFormat;
-use belfry_domain::ChannelKind;
 use belfry_service::receipts::opt_outs::{OptOutService, SmsKeyword};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -186,12 +184,6 @@ async fn handle_email_callback(
 /// Handles a STOP or START reply. Succeeds once the reply is stored; a stored reply is applied even if this
 /// request is interrupted.
 async fn apply_keyword(api: &Api, provider: &str, reply: &InboundMessage, keyword: SmsKeyword) -> Result<(), Problem> {
-    let senders = &reply.senders;
-    // Until the format can be raised, no tenant has sent on such a channel.
-    let is_newer = senders.iter().any(|sender| ChannelKind::of_sender(sender).spec().needs_new_format);
-    if is_newer && api.call_store("markers", api.platform.format.raise(StoreFormat::V0_3)).await?.is_err() {
-        return Ok(());
-    }
     let service = OptOutService::new(api.features.receipts.clone(), api.deps.api_keys.clone());
     for number in api.call_store("suppress", service.find_numbers(provider, reply)).await? {
         let mut recorded = None;
@@ -201,7 +193,9 @@ async fn apply_keyword(api: &Api, provider: &str, reply: &InboundMessage, keywor
             if recorded.replace(newest) == Some(newest) {
                 break;
             }
-            if let Some(replies) = api.call_store("suppress", service.record_reply(&number, senders, newest)).await? {
+            if let Some(replies) =
+                api.call_store("suppress", service.record_reply(&number, &reply.senders, newest)).await?
+            {
                 service.apply(replies).await;
             }
         }

@@ -4,7 +4,6 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_core::ports::preferences::{Block, RecipientRef};
-use belfry_core::store_format::StoreFormat;
 use belfry_request::instant::rfc3339;
 use belfry_request::object::request;
 use serde::{Deserialize, Serialize};
@@ -55,7 +54,6 @@ pub async fn describe(api: &Api, recipient: &RecipientRef) -> Result<BlockView, 
 }
 
 pub async fn block(api: &Api, recipient: &RecipientRef, actor: &str, reason: &str) -> Result<BlockView, Problem> {
-    api.require_format(StoreFormat::V0_7, "block").await?;
     Ok(api.call_store("preferences", api.directory.preferences.block(recipient, actor, reason)).await?.into())
 }
 

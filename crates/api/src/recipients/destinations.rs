@@ -7,7 +7,6 @@ use axum::http::request::Parts;
 use belfry_core::destination::{Destination, is_url};
 use belfry_core::message::Address;
 use belfry_core::slack::ADDRESS_PREFIX;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::destinations::PutDestinationResult;
 use belfry_directory::destinations::request::{NewDestination, SlackTarget, slack_target};
 use belfry_domain::ChannelKind;
@@ -129,7 +128,6 @@ pub(crate) async fn put(
     if !can_access(&auth, &destination) {
         return Err(forbidden());
     }
-    api.require_format(StoreFormat::V0_3, "destinations").await?;
     let write =
         api.directory.destinations.put(&auth.owner, &recipient, &id, &destination, |stored| can_access(&auth, stored));
     let status = match api.call_store("destination", write).await? {

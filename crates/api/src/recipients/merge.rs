@@ -7,7 +7,6 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::ImportDeviceResult;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::preferences::PreferenceScope;
 use belfry_directory::preferences::request::SettingsChange;
 use belfry_directory::recipients::import::{ImportedDevice, ImportedRecipient, imported_recipient};
@@ -73,17 +72,10 @@ struct Import {
 }
 
 async fn plan(api: &Api, owner: &Owner, people: Vec<(String, InlineRecipient)>) -> Result<Vec<PlannedMerge>, Problem> {
-    let new_field = people.iter().find_map(|(_, person)| person.patch.identity_field());
     let merges = api
         .call_store("recipient", api.directory.recipients.plan_merges(owner, people, None))
         .await?
         .map_err(Problem::invalid)?;
-    if merges.iter().any(|merge| merge.write.has_sequence()) {
-        api.require_format(StoreFormat::V0_7, "sequence").await?;
-    }
-    if let Some(field) = new_field {
-        api.require_format(StoreFormat::V0_3, field).await?;
-    }
     Ok(merges)
 }
 
@@ -226,15 +218,6 @@ pub async fn merge_many(
     let deleted =
         BTreeSet::from_iter(merges.iter().filter(|merge| merge.precedes_deletion).map(|merge| &merge.write.id));
     devices.retain(|(id, _)| !deleted.contains(id));
-    if let Some(field) = preferences.iter().find_map(|(_, change)| change.new_field()) {
-        api.require_format(StoreFormat::V0_3, field).await?;
-    }
-    if devices.iter().any(|(_, imported)| imported.device.push_type.is_some()) {
-        api.require_format(StoreFormat::V0_7, "push_type").await?;
-    } else if !devices.is_empty() {
-        // Version 0.3 would leave an imported device beside a later registration of its token.
-        api.require_format(StoreFormat::V0_4, "devices").await?;
-    }
     // Opt-outs come first, so that an interrupted request makes nobody reachable who has opted out.
     import_preferences(&api, &owner, &auth.key.id, &preferences).await?;
     write(&api, &owner, &merges).await?;

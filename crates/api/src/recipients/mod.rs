@@ -17,13 +17,11 @@ use axum::http::request::Parts;
 use belfry_core::message::PushType;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{Device, DeviceRef, MAX_DEVICES, Recipient};
-use belfry_core::store_format::StoreFormat;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_directory::recipients::own_devices::OwnRegistration;
 use belfry_directory::recipients::request::read_patch;
 use belfry_directory::recipients::{DeviceRegistration, read_device};
 use belfry_domain::ChannelKind;
-use belfry_domain::destination::SLOT_SEPARATOR;
 use belfry_domain::device::{DeviceStatus, TokenRejection};
 use belfry_request::address;
 use belfry_request::fields::FieldProblem;
@@ -238,12 +236,6 @@ pub async fn put(
 ) -> Result<(StatusCode, Json<RecipientView>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let fields = read_patch(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
-    if fields.sequence.is_some() {
-        api.require_format(StoreFormat::V0_7, "sequence").await?;
-    }
-    if let Some(field) = fields.identity_field() {
-        api.require_format(StoreFormat::V0_3, field).await?;
-    }
     let owner = auth.caller.owner();
     let saved = api.call_store("put_profile", api.directory.recipients.replace_profile(&owner, &id, &fields)).await?;
     let saved = saved.map_err(Problem::invalid)?;
@@ -346,16 +338,6 @@ pub async fn register(
     request: Request,
 ) -> Result<(StatusCode, Json<DeviceView>), Problem> {
     let registration = parse_registration(&api, &auth, request).await?;
-    if registration.device.push_type.is_some() {
-        api.require_format(StoreFormat::V0_7, "push_type").await?;
-    }
-    if device_ref.device.contains(SLOT_SEPARATOR) {
-        // Version 0.3 would take its pushes for those of a deleted destination.
-        api.require_format(StoreFormat::V0_4, "device").await?;
-    }
-    if registration.device.activity.is_some() {
-        api.require_format(StoreFormat::V0_4, "activity").await?;
-    }
     let recipients = &api.directory.recipients;
     let saved = if auth.app.is_some() {
         match api.call_store("register", recipients.register_own_device(&auth.owner, &device_ref, registration)).await?

@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::brand::DEFAULT_BRAND;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_directory::brands::UNKNOWN_BRAND;
 use belfry_directory::recipients::tokens;
@@ -126,14 +125,10 @@ pub(crate) async fn issue_token(api: &Api, recipient: &str, grant: &TokenGrant) 
         if let Some(detail) = error {
             return Err(Problem::invalid(vec![FieldProblem::new("/brand", detail)]));
         }
-        api.require_format(StoreFormat::V0_3, "brand").await?;
     }
     let token = api.directory.recipient_tokens.issue(recipient, grant);
-    if grant.app.is_some() {
-        if token.len() > MAX_BEARER_TOKEN_BYTES {
-            return Err(Problem::invalid(vec![FieldProblem::new("/app", "is too long to fit in a token")]));
-        }
-        api.require_format(StoreFormat::V0_4, "app").await?;
+    if grant.app.is_some() && token.len() > MAX_BEARER_TOKEN_BYTES {
+        return Err(Problem::invalid(vec![FieldProblem::new("/app", "is too long to fit in a token")]));
     }
     Ok(token)
 }

@@ -7,15 +7,12 @@ use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_accept::references::References;
-use belfry_accept::rollout::find_newer_field;
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule};
-use belfry_core::store_format::StoreFormat;
 use belfry_core::text::schedule_name::{INVALID_NAME_MESSAGE, is_valid_name};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_service::schedules::request::NewSchedule;
 use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_message};
-use belfry_workflows::triggers::NewTrigger;
 pub use view::{SchedulePage, ScheduleView};
 
 use crate::annotations::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
@@ -53,15 +50,6 @@ async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Reque
     let node = parse_json(&body.bytes)?;
     let stored = StoredContent::load(api, caller, References::find(node.source().member("notification"))).await?;
     let mut spec = api.deps.schedules.parse(stored.context(caller), name, &node).await.map_err(Problem::invalid)?;
-    if spec.needs_format_0_7() {
-        api.require_format(StoreFormat::V0_7, "L").await?;
-    }
-    if let Some((format, field)) = find_newer_field(node.source()) {
-        api.require_format(format, field).await?;
-    }
-    if let Some(field) = node.member("trigger").and_then(NewTrigger::member_needing_0_5) {
-        api.require_format(StoreFormat::V0_5, field).await?;
-    }
     let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &mut spec)).await?;
     if problems.is_empty() { Ok(spec) } else { Err(Problem::invalid(problems)) }
 }

@@ -1,7 +1,6 @@
 //! Endpoints to read and change the settings that are stored at run time.
 
 pub(crate) mod alerts;
-mod newer_keys;
 pub mod outcome;
 pub(crate) mod providers;
 pub(crate) mod senders;
@@ -12,7 +11,6 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use belfry_admin::settings::{StoredSettings, Values};
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::plural;
 use belfry_request::fields::FieldProblem;
 use utoipa::ToSchema;
@@ -190,18 +188,6 @@ async fn change(
                 return Err(Precondition::failure());
             }
             _ => {}
-        }
-        // An older node would send without the settings.
-        api.require_format(StoreFormat::V0_4, "settings").await?;
-        if matches!(key.section, Section::Outbox | Section::AlertTargets) || key.is_cors_origins() {
-            api.require_format(StoreFormat::V0_5, &dotted_key).await?;
-        }
-        if changed.values(&dotted_key).is_some_and(|values| values.contains_key("on_address_change")) {
-            api.require_format(StoreFormat::V0_7, "on_address_change").await?;
-        }
-        let provider = changed.values(&dotted_key).filter(|_| key.section == Section::Providers);
-        if let Some(newer_key) = provider.and_then(newer_keys::find_newer_key) {
-            api.require_format(StoreFormat::V0_5, &newer_key).await?;
         }
         if api.call_store("settings", changed.replace(&stored, vault)).await? {
             api.deps.settings.roll_out().await;

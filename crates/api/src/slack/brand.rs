@@ -5,7 +5,6 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::slack::{SlackError, is_bot_token};
-use belfry_core::store_format::StoreFormat;
 use belfry_request::fields::FieldProblem;
 use belfry_request::object::request;
 
@@ -58,7 +57,6 @@ pub(crate) async fn put(
     request: Request,
 ) -> Result<Json<SlackConnection>, Problem> {
     let token = api.parse_fields(request, |NewSlackConnection { token }, _| token).await?;
-    api.require_format(StoreFormat::V0_3, "slack").await?;
     let id = ConnectionRef { owner: auth.caller.owner(), brand };
     let invalid = |detail: &str| Problem::invalid(vec![FieldProblem::new("/token", detail)]);
     let connect = async {

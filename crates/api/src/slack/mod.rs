@@ -10,7 +10,6 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::slack::{Channel, SlackError};
-use belfry_core::store_format::StoreFormat;
 use belfry_request::instant::rfc3339;
 
 use self::view::{SlackAuthorization, SlackChannel, SlackChannelPage, SlackConnection};
@@ -80,7 +79,6 @@ async fn authorize(
     return_url: Option<String>,
 ) -> Result<Json<SlackAuthorization>, Problem> {
     let (url, expires_at) = call(api, api.directory.slack.authorize(id, return_url)).await??;
-    api.require_format(StoreFormat::V0_3, "slack").await?;
     Ok(Json(SlackAuthorization { url, expires_at: rfc3339(expires_at) }))
 }
 

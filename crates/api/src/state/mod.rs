@@ -28,7 +28,6 @@ use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::simulated_failures::FailureInjector;
 use belfry_core::store_deadline;
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_directory::Directory;
 use belfry_directory::preferences::PreferenceService;
 use belfry_domain::{KeyKind, derive_key, plural};
@@ -289,12 +288,6 @@ impl Api {
         permit.ok_or_else(|| Problem::new(Code::Busy, format!("Another {kind} of this tenant is in progress.")))
     }
 
-    /// Raises the store's format for a request that uses `field`, or refuses the request with the cause.
-    pub async fn require_format(&self, format: StoreFormat, field: &str) -> Result<(), Problem> {
-        let result = self.call_store("markers", self.platform.format.raise(format)).await?;
-        result.map_err(|blocker| needs_upgrade_problem(field, blocker))
-    }
-
     /// Builds the error for a timed-out store call. It is attributed to the history store if a recent call to that
     /// store failed or was slow and its health probe has not finished yet.
     fn timeout_error(&self) -> StoreError {
@@ -303,10 +296,6 @@ impl Api {
             _ => StoreError::Unavailable("the store call timed out".into()),
         }
     }
-}
-
-pub(crate) fn needs_upgrade_problem(field: &str, blocker: FormatBlocker) -> Problem {
-    Problem::new(Code::InvalidState, format!("`{field}` cannot be used yet: {}.", blocker.message()))
 }
 
 pub(crate) fn store_problem(error: StoreError) -> Problem {

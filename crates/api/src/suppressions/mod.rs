@@ -9,12 +9,10 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{MAX_SUPPRESSIONS_PER_PAGE, SuppressionEntry, SuppressionId, is_cursor};
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::UNKNOWN_BRAND;
 use belfry_directory::suppressions::{
     SuppressionQuery, SuppressionRequest, SuppressionWrite, limit_reached_message, parse_lookup_request,
 };
-use belfry_domain::ChannelKind;
 use belfry_domain::suppression::Resubscription;
 use belfry_request::fields::FieldProblem;
 use belfry_request::instant::rfc3339;
@@ -177,19 +175,10 @@ pub async fn put(
                     let detail = brand.map_or(UNKNOWN_BRAND, |_| "is not a brand with `workspace: true`");
                     return Err(Problem::invalid(vec![FieldProblem::new("/brand", detail)]));
                 }
-                api.require_format(StoreFormat::V0_3, "brand").await?;
-            }
-            if let Some(channel) = ChannelKind::find_newer([suppression.target.channel]) {
-                api.require_format(StoreFormat::V0_3, channel).await?;
             }
             api.call_store("suppress", suppressions.put(&owner, &auth.key.id, suppression)).await?
         }
-        SuppressionWrite::Restore(entry) => {
-            if entry.brand.is_some() || !entry.except.is_empty() || ChannelKind::find_newer([entry.channel]).is_some() {
-                api.require_format(StoreFormat::V0_3, "restore_token").await?;
-            }
-            api.call_store("suppress", suppressions.restore(&owner, entry)).await?
-        }
+        SuppressionWrite::Restore(entry) => api.call_store("suppress", suppressions.restore(&owner, entry)).await?,
     };
     let saved = maybe_saved.ok_or_else(|| Problem::new(Code::TooManySuppressions, limit_reached_message()))?;
     // The response shows the address and the note, so the receipt gets only the id.

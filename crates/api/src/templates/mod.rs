@@ -8,7 +8,6 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::store_format::StoreFormat;
 use belfry_templates::stored::{Change, Draft, ListCursor, TemplateRecord, WriteError, publish_warnings};
 
 use self::request::{
@@ -188,12 +187,6 @@ pub async fn publish(
         attempt.leave_unanswered();
         let previous = record.live_version().map(str::to_owned);
         return Ok(Json(PublishedTemplate { name, version, previous, warnings }));
-    }
-    if let Some(feature) = candidate.version.newer_feature() {
-        api.require_format(StoreFormat::V0_3, feature).await?;
-    }
-    if let Some(argument) = candidate.version.newer_argument() {
-        api.require_format(StoreFormat::V0_5, argument).await?;
     }
     let replaced = record.publications.first().filter(|_| record.live_version() != Some(&version));
     attempt.undo_only(&api, replaced.map(|publication| publication.at).as_slice()).await?;

@@ -12,7 +12,6 @@ use belfry_core::brand::{self, Brand, DEFAULT_BRAND};
 use belfry_core::message::locale::{INVALID_TAG_MESSAGE, is_language_tag};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::NewBrand;
 use belfry_directory::recipients::preview::PreviewPeople;
 use belfry_domain::ChannelKind;
@@ -262,17 +261,9 @@ async fn accept_test_notification(
     let arrival = Arrival { key, via: EntryPoint::Http, traceparent: None };
     let id = derive_notification_id(caller, &arrival.key, None);
     let node = parse_json(body.as_bytes())?;
-    let stores_people = api.call_store("accept", api.platform.format.allows(StoreFormat::V0_3)).await?;
-    let people = people.or_else(|| stores_people.then(|| People::for_preview(None, Vec::new())));
-    let prepare = async |people: People| {
-        let intent = DerivedIntent::Test { id, arrival: &arrival, people: &people };
-        api.deps.services.intake.prepare_derived(intent, context, &node).await
-    };
-    let mut candidate = prepare(people.clone().unwrap_or_default()).await;
-    // Storing people ends rollback to version 0.2, so until then only a template that needs the samples gets them.
-    if people.is_none() && !candidate.problems().is_empty() {
-        candidate = prepare(People::for_preview(None, Vec::new())).await;
-    }
+    let people = people.unwrap_or_else(|| People::for_preview(None, Vec::new()));
+    let intent = DerivedIntent::Test { id, arrival: &arrival, people: &people };
+    let candidate = api.deps.services.intake.prepare_derived(intent, context, &node).await;
     match api.call_store("accept", api.deps.services.intake.accept(caller, vec![candidate])).await?.pop() {
         Some(AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt)) => Ok(receipt.id),
         Some(AcceptOutcome::Refused(refusal)) if refusal.is_timeout() => {

@@ -8,7 +8,6 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::topics::TopicPage;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::UNKNOWN_BRAND;
 use belfry_directory::topic_details::TopicDetails;
 use belfry_request::fields::FieldProblem;
@@ -157,9 +156,6 @@ pub(crate) async fn put_topic(
         && api.call_store("brand", api.directory.brands.get(&owner, brand)).await?.is_none()
     {
         return Err(Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]));
-    }
-    if !details.is_empty() {
-        api.require_format(StoreFormat::V0_3, if details.brand.is_some() { "brand" } else { "title" }).await?;
     }
     // A topic without details is found only while it has subscribers.
     let is_expected = |stored: &TopicDetails| {

@@ -9,8 +9,6 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::endpoints::EndpointStore;
-use belfry_core::store_format::StoreFormat;
-use belfry_core::text::recipient_id::needs_format_0_4;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
 use belfry_domain::{Key, UnixMs};
 use belfry_request::address::parse_endpoint_name;
@@ -69,10 +67,6 @@ pub(crate) async fn put(
 ) -> Result<(StatusCode, Json<EndpointSecret>), Problem> {
     let spec = api.parse_fields(request, |endpoint: NewEndpoint, problems| endpoint.validate(&api, problems)).await?;
     parse_endpoint_name(&id).map_err(|detail| Problem::invalid(vec![FieldProblem::new("/path/id", detail)]))?;
-    if needs_format_0_4(&id) {
-        // Version 0.3 would refuse the schedules and broadcast rows that name it.
-        api.require_format(StoreFormat::V0_4, "id").await?;
-    }
     let (status, endpoint) =
         match api.call_store("endpoint", api.features.webhook_endpoints.put(&auth.caller.owner(), &id, &spec)).await? {
             PutEndpointResult::Created(endpoint) => (StatusCode::CREATED, endpoint),

@@ -4,7 +4,6 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::TEST_SUFFIX;
 use belfry_workflows::waits::{EventOutcome, EventRequest, NewWorkflowEvent};
 use serde::Serialize;
@@ -70,7 +69,6 @@ pub(crate) async fn send(
         return Err(Problem::new(Code::Forbidden, "Your role can send events only to your own test runs."));
     }
     api.check_recipient_region(&auth.caller, &event.recipient)?;
-    api.require_format(StoreFormat::V0_3, "event").await?;
     match api.call_store("workflow_event", api.deps.workflows.waits.send_event(&auth.caller, &key, &event)).await? {
         EventOutcome::Stored { trigger_count, is_duplicate } => {
             let mut response =

@@ -8,7 +8,6 @@ use axum::http::StatusCode;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::workflow::Workflow;
 use belfry_request::fields::{FieldProblem, Problems};
@@ -98,15 +97,6 @@ pub(super) async fn publish_workflow(
     let owner = auth.caller.owner();
     let live = live_workflow(api, &owner, &workflow.name).await?;
     authorize_fetches(&auth.key, audit, &workflow, live.as_deref())?;
-    if let Some(field) = workflow.definition.field_needing_0_7() {
-        api.require_format(StoreFormat::V0_7, field).await?;
-    } else if let Some(field) = workflow.definition.field_needing_0_5() {
-        api.require_format(StoreFormat::V0_5, field).await?;
-    } else if let Some(field) = workflow.definition.field_needing_0_4() {
-        api.require_format(StoreFormat::V0_4, field).await?;
-    } else if let Some(field) = workflow.definition.newer_field() {
-        api.require_format(StoreFormat::V0_3, field).await?;
-    }
     let summary = format!("version={}", workflow.version);
     let store = async {
         let publication =

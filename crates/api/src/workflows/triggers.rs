@@ -4,7 +4,6 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::{TEST_SUFFIX, TriggerId};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
@@ -34,7 +33,7 @@ use crate::request::body::{
 };
 use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed, traceparent};
 use crate::request::path::Id;
-use crate::state::{Api, SharedApi, needs_upgrade_problem};
+use crate::state::{Api, SharedApi};
 use crate::topics::request::TopicPath;
 use crate::warnings::WarningHeaders;
 
@@ -173,7 +172,6 @@ pub(super) fn outcome_to_response(outcome: TriggerOutcome) -> Result<Response, P
                 pointers.into_iter().map(|pointer| FieldProblem::new(pointer, "differs from the first request"));
             Err(Problem::new(Code::KeyReused, detail).with_errors(errors.collect()))
         }
-        TriggerOutcome::NeedsUpgrade(field, blocker) => Err(needs_upgrade_problem(field, blocker)),
         TriggerOutcome::UnknownWorkflow => Err(unknown_workflow()),
         TriggerOutcome::Refused(problems) if problems.iter().any(|problem| problem.timed_out) => {
             Err(Problem::new(Code::Busy, "Rendering a step's template timed out. Try again."))
@@ -229,7 +227,6 @@ pub(crate) async fn cancel(
     let owner = auth.caller.owner();
     let cancellations = &api.deps.workflows.cancellations;
     if cancellation.sequence.is_some() {
-        api.require_format(StoreFormat::V0_5, "sequence").await?;
         api.call_store("cancel_workflow", cancellations.store_sequence(&owner, &name, &cancellation)).await?;
     }
     let triggers =

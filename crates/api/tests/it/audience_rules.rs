@@ -6,12 +6,11 @@ use belfry_admin::users::Role;
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, PurgeRequest};
-use belfry_core::store_format::StoreFormat;
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::broadcasts::{CSV, broadcast_request, create_broadcast, get_broadcast, upload};
-use crate::test_app::{DAY, TestApp, TestAppOptions};
+use crate::test_app::{DAY, TestApp};
 use crate::test_dashboard::dashboard_app;
 
 async fn store_people(app: &TestApp) {
@@ -190,18 +189,4 @@ async fn suggestions_and_sample_people_show_a_role_only_what_it_may_see() {
     };
     assert_eq!(operator.get(&people_path).await["data"], ann("ann", Some("ANN"), Some("pro")));
     assert_eq!(manager.get(&people_path).await["data"], ann("a…", None, None));
-}
-
-#[tokio::test]
-async fn values_and_rules_are_not_stored_while_version_0_4_must_be_able_to_read_the_draft() {
-    let app = TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await;
-    StoreFormat::V0_4.write(&*app.store).await.unwrap();
-    let path = create_broadcast(&app, "k", &broadcast_request()).await;
-    let taken = upload(&app, &path, CSV, "email,status\nann@example.com,active\nbob@example.com,gone\n").await.json();
-    assert_eq!(json!([taken["broadcast"]["rows"], taken["consent"][1]["value"]]), json!([1, "gone"]));
-    let notes = get_broadcast(&app, &path).await["audience"].take();
-    assert_eq!(json!([notes["consent"], notes["warnings"][0]["column"]]), json!([null, "status"]));
-    store_people(&app).await;
-    assert_eq!(select(&app, &path, &json!({})).await["recipients"], json!({}));
-    assert_eq!(get_broadcast(&app, &path).await["audience"], Value::Null);
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::broadcasts::MAX_BROADCASTS;
 use belfry_core::ports::clock::Clock as _;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::system::SystemTasks;
 use belfry_core::worker::Supervisor;
 use belfry_domain::BroadcastId;
@@ -472,19 +471,6 @@ async fn a_broadcast_that_would_begin_after_its_classs_expiry_waits_for_a_resume
     assert_eq!(paused["progress"]["walked"], 0);
     broadcast_action(&app, &paths[0], "resume").await;
     assert_eq!(wait_for_state(&app, &paths[0], "done").await["progress"]["accepted"], 3);
-}
-
-#[tokio::test]
-async fn a_late_broadcast_is_not_paused_while_version_0_4_must_be_able_to_read_it() {
-    let app = TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await;
-    StoreFormat::V0_4.write(&*app.store).await.unwrap();
-    let path = create_broadcast(&app, "today", &broadcast_request()).await;
-    upload(&app, &path, CSV, &audience_csv(3)).await;
-    broadcast_action(&app, &path, "start").await;
-    app.clock.advance(3 * DAY);
-    let tasks = Arc::default();
-    let _fan_out = start_fan_out(&app, &tasks);
-    wait_for_state(&app, &path, "done").await;
 }
 
 #[tokio::test]

@@ -1,18 +1,12 @@
 //! Invitations, the product manager's role, and what an editor may not delete.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_admin::invitations::{INVITATION_TTL, Invitee};
-use belfry_admin::sso::Identity;
-use belfry_admin::users::{Role, UserChange};
-use belfry_admin::{Admin, AdminDeps};
-use belfry_core::observe::NoopTelemetry;
+use belfry_admin::invitations::INVITATION_TTL;
+use belfry_admin::users::Role;
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::rollout::RolloutMonitor;
 use belfry_core::slack::connections::{Connection, ConnectionRef};
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::UnixMs;
 use belfry_workflows::worker::run_until_idle;
 use reqwest::Method;
@@ -20,7 +14,6 @@ use serde_json::{Value, json};
 
 use crate::broadcasts::broadcast_request;
 use crate::dashboard_broadcasts::create_with_audience;
-use crate::rolling_upgrade::OngoingRollout;
 use crate::test_app::{TestApp, TestResponse};
 use crate::test_dashboard::{User, admin_node, dashboard_app};
 use crate::workflow_authoring::Author;
@@ -132,37 +125,6 @@ async fn of_two_nodes_that_accept_one_invitation_exactly_one_succeeds() {
     let proofs = Vec::from_iter([first, second].into_iter().filter_map(Result::unwrap));
     assert_eq!(proofs.len(), 1);
     assert!(app.admin().open_session(&proofs[0]).await.unwrap().is_some(), "the winner's password is stored");
-}
-
-#[tokio::test]
-async fn nothing_that_an_older_node_cannot_read_is_stored_beside_one() {
-    let app = dashboard_app().await;
-    let new_gate = || FormatGate::new(app.store.clone(), false, Arc::new(NoopTelemetry));
-    let node_with = |format| {
-        let node = Arc::into_inner(admin_node(app.store.clone(), app.clock.clone(), "node-2", 0)).unwrap();
-        Admin::new(AdminDeps { format, ..node.deps })
-    };
-    let format = new_gate();
-    let older_node: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
-    format.rollout().attach(Arc::downgrade(&older_node));
-    let node = node_with(format.clone());
-    let invitee = Invitee { name: NAME.into(), role: Role::Viewer };
-    assert!(node.invite(&invitee, "ada").await.unwrap().unwrap_err().contains("Upgrade every node"));
-    let password = Some(PASSWORD.to_owned());
-    let change = UserChange { name: NAME.into(), role: Some(Role::Manager), password, only_if_no_admin: false };
-    assert!(node.change_user(change).await.unwrap().unwrap().contains("Upgrade every node"));
-    let role_by_sso = async || {
-        let identity = Identity { subject: "sam".into(), name: "sam".into(), role: Ok(Role::Manager) };
-        let token = node.open_sso_session(&identity, Role::Manager).await.unwrap().unwrap();
-        node.find_session(&token).await.unwrap().unwrap().role
-    };
-    assert_eq!(role_by_sso().await, Role::Editor);
-    assert_eq!(Vec::from_iter(node.list_users().await.unwrap().into_keys()), ["sam"]);
-
-    // Once no older node is seen, an invitation raises the format for every node.
-    assert!(node_with(new_gate()).invite(&invitee, "ada").await.unwrap().is_ok());
-    assert_eq!(format.allows(StoreFormat::V0_4).await, Ok(true));
-    assert_eq!(role_by_sso().await, Role::Manager);
 }
 
 #[tokio::test]

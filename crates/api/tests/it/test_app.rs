@@ -11,7 +11,7 @@ use belfry_api::state::rate_limit::CurrentRateLimit;
 use belfry_api::{ApiLimits, Deps, Drain, key_format};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::circuits::OpenCircuitsFn;
-use belfry_core::observe::{NoopTelemetry, TelemetryEvent, TelemetrySink};
+use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy, PolicySource};
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _, KeyPermission};
@@ -94,8 +94,6 @@ pub struct TestAppOptions {
     /// Whether the dashboard's routes are served too.
     pub dashboard: bool,
     pub policy: Policy,
-    /// Whether the store has an older format and keeps it, as with `store.keep_rollback`.
-    pub keep_rollback: bool,
 }
 
 impl Default for TestAppOptions {
@@ -114,7 +112,6 @@ impl Default for TestAppOptions {
             frozen_clock: false,
             dashboard: false,
             policy: policy(),
-            keep_rollback: false,
         }
     }
 }
@@ -201,13 +198,7 @@ fn reencryptor(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor>
 
 pub fn inboxes(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
     let ServiceDeps { vault, clock, telemetry, .. } = deps.clone();
-    Inboxes::new(InboxDeps {
-        records: store.clone(),
-        format: FormatGate::new(store.clone(), false, Arc::new(NoopTelemetry)),
-        vault,
-        clock,
-        telemetry,
-    })
+    Inboxes::new(InboxDeps { records: store.clone(), vault, clock, telemetry })
 }
 
 fn hold_service(store: &Arc<SqliteStore>, deps: &ServiceDeps) -> RestoreHoldService {
@@ -231,11 +222,7 @@ fn api_deps(
             loss_gate: Arc::default(),
             inboxes: Some(inboxes.clone()),
             stored_templates: Some(templates.clone()),
-            format: if options.keep_rollback {
-                FormatGate::new(store.clone(), true, Arc::new(NoopTelemetry))
-            } else {
-                FormatGate::current()
-            },
+            format: FormatGate::current(),
         },
     ));
     let workflows = workflow_service(&services, store);

@@ -1,6 +1,5 @@
 //! Test fixture: the dashboard's backend for a test's store, and signed-in users.
 
-use belfry_core::store_format::FormatGate;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -88,7 +87,6 @@ pub fn admin_node(
     Admin::new(AdminDeps {
         node: name.into(),
         roles: "worker".into(),
-        format: FormatGate::current(),
         store: StoreInfo { location: "memory".into(), durability: "nothing".into(), is_shared: true },
         node_services: Arc::new(TestNode { open_circuit_count }),
         deliveries: store.clone(),

@@ -1,6 +1,5 @@
 //! Storing, reading and deleting workflow definitions over HTTP.
 
-use belfry_core::store_format::StoreFormat;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -91,25 +90,5 @@ async fn responses_have_the_class_and_window_that_released_clients_require() {
     assert_eq!(created.json()["source"], json!({"category": "comments", "steps": steps}));
     for field in ["definition", "source"] {
         assert_eq!(put(&app, WORKFLOW_PATH, &created.json()[field]).await.json(), created.json());
-    }
-}
-
-#[tokio::test]
-async fn fields_that_version_0_4_lacks_wait_for_format_0_5() {
-    let mut keeps_none = definition("1h");
-    keeps_none["keep_messages"] = false.into();
-    let mut at_nine = definition("1h");
-    at_nine["steps"][0]["delay"] = json!({"until": "{{ data.due }}", "local_time": "09:00"});
-    let options =
-        TestAppOptions { bootstrap_key: Some(OPERATOR_KEY.into()), keep_rollback: true, ..TestAppOptions::default() };
-    let app = TestApp { api_key: OPERATOR_KEY.into(), ..TestApp::with_options(options).await };
-    StoreFormat::V0_4.write(&*app.store).await.unwrap();
-    for (body, field) in [(&keeps_none, "`keep_messages`"), (&at_nine, "`delay.local_time`")] {
-        let refusal = put(&app, WORKFLOW_PATH, body).await;
-        assert!(refusal.status == 409 && refusal.text.contains(field), "{}", refusal.text);
-    }
-    StoreFormat::V0_5.write(&*app.store).await.unwrap();
-    for body in [keeps_none, at_nine] {
-        assert_eq!(put(&app, WORKFLOW_PATH, &body).await.json()["source"], body);
     }
 }

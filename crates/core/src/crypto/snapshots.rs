@@ -1,5 +1,5 @@
-//! Encrypts template snapshots. Versions 0.1 and 0.2 cannot read an encrypted one, so a store that they wrote keeps
-//! unencrypted snapshots until `belfry store reencrypt` converts them.
+//! Encrypts template snapshots. Those that versions 0.1 and 0.2 stored stay unencrypted until `belfry store reencrypt`
+//! converts them.
 
 use std::sync::Arc;
 
@@ -15,9 +15,6 @@ use crate::ports::markers::{Marker, Markers};
 use crate::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 
 type Result<T> = std::result::Result<T, StoreError>;
-
-/// How many stored snapshots are examined to decide whether a new one is encrypted.
-const SAMPLE_SIZE: u16 = 4;
 
 /// Whether a snapshot's body, or its version stamp, is that of unencrypted JSON.
 #[must_use]
@@ -55,30 +52,11 @@ pub struct EncryptedSnapshots {
     pub vault: Arc<Vault>,
 }
 
-impl EncryptedSnapshots {
-    /// Whether the store is new or has encrypted snapshots. Every version stores some snapshots at startup.
-    async fn is_encryption_on(&self) -> Result<bool> {
-        let mut next = Some(ScanCursor::default());
-        while let Some(cursor) = next {
-            let page = self.scan(Collection::Snapshots, cursor, SAMPLE_SIZE).await?;
-            if !page.entries.is_empty() {
-                return Ok(page.entries.iter().any(|entry| !is_unencrypted(&entry.stamp)));
-            }
-            next = page.next;
-        }
-        Ok(true)
-    }
-}
-
 #[async_trait]
 impl InstallationStore for EncryptedSnapshots {
     async fn save_template(&self, version: &str, snapshot: &TemplateSnapshot) -> Result<()> {
         let stored_body = self.get_raw_snapshot(version).await?.map(|stored| stored.body);
-        let should_encrypt = match &stored_body {
-            Some(body) => !is_unencrypted(body),
-            None => self.is_encryption_on().await?,
-        };
-        if !should_encrypt {
+        if stored_body.as_deref().is_some_and(is_unencrypted) {
             return self.store.save_template(version, snapshot).await;
         }
         let sealed = self.vault.seal_snapshot(version, &snapshot.into())?;

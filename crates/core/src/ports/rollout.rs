@@ -44,10 +44,6 @@ impl RolloutHandle {
         }
     }
 
-    pub(crate) fn oldest_node_format(&self) -> StoreFormat {
-        self.monitor().map_or(StoreFormat::CURRENT, |monitor| monitor.oldest_node_format())
-    }
-
     /// Whether every node supports `format` right now. A node that is shutting down cannot confirm it.
     pub(crate) async fn confirm_support(&self, format: StoreFormat) -> Result<bool, StoreError> {
         let Some(monitor) = self.monitor() else { return Ok(self.0.get().is_none()) };

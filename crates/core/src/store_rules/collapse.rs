@@ -1,8 +1,8 @@
 //! Derives collapse groups, within which versions are compared. A group is not part of a record, so it is derived again
 //! when a moved record is restored.
 //!
-//! Before store format 0.5, all workspaces shared one group. A version is written to one of the two groups, and a check
-//! reads both, so that messages from before and after an upgrade supersede each other.
+//! Before store format 0.5, all workspaces shared one group. A check also reads that group, so that a version from
+//! before an upgrade still supersedes an older one.
 
 use belfry_domain::device::DEVICE_SLOT_PREFIX;
 use belfry_domain::{ChannelKind, Delivery, Notification, hex};
@@ -27,17 +27,13 @@ pub fn collapse_groups_of(
     deliveries: &[Delivery],
     keyed_hash: impl Fn(&[&[u8]]) -> [u8; 32],
 ) -> Vec<Option<CollapseGroup>> {
-    groups_to_write(notification, deliveries, Grouping::PerWorkspace, keyed_hash)
-}
-
-/// Like [`collapse_groups_of`], for a store that version 0.4 may still use.
-#[must_use]
-pub fn shared_collapse_groups_of(
-    notification: &Notification,
-    deliveries: &[Delivery],
-    secret: &Secret,
-) -> Vec<Option<CollapseGroup>> {
-    groups_to_write(notification, deliveries, Grouping::Shared, |parts| secret.hash(parts))
+    let group_of = |delivery: &Delivery| {
+        let version = notification.collapse.as_ref()?.version?;
+        let address = address_of(notification, delivery);
+        let group = group_name(notification, delivery.channel, &address, Grouping::PerWorkspace, &keyed_hash)?;
+        Some(CollapseGroup { group, version })
+    };
+    deliveries.iter().map(group_of).collect()
 }
 
 /// Returns the groups that may have a newer version for the delivery's address.
@@ -58,21 +54,6 @@ pub fn device_groups(notification: &Notification, device: &Device, secret: &Secr
 pub fn inbox_groups(notification: &Notification, secret: &Secret) -> Vec<String> {
     let Some(recipient) = &notification.recipient else { return Vec::new() };
     groups_to_read(notification, ChannelKind::Inbox, &secret.address_hash(recipient), secret)
-}
-
-fn groups_to_write(
-    notification: &Notification,
-    deliveries: &[Delivery],
-    grouping: Grouping,
-    keyed_hash: impl Fn(&[&[u8]]) -> [u8; 32],
-) -> Vec<Option<CollapseGroup>> {
-    let group_of = |delivery: &Delivery| {
-        let version = notification.collapse.as_ref()?.version?;
-        let address = address_of(notification, delivery);
-        let group = group_name(notification, delivery.channel, &address, grouping, &keyed_hash)?;
-        Some(CollapseGroup { group, version })
-    };
-    deliveries.iter().map(group_of).collect()
 }
 
 fn groups_to_read(notification: &Notification, channel: ChannelKind, address: &str, secret: &Secret) -> Vec<String> {

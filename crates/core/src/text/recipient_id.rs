@@ -10,12 +10,6 @@ pub fn is_valid_id(text: &str) -> bool {
     (1..=255).contains(&text.len()) && text.chars().all(is_allowed)
 }
 
-/// Whether version 0.3 refuses this valid id.
-#[must_use]
-pub fn needs_format_0_4(id: &str) -> bool {
-    !id.is_ascii() || id.contains(['\'', '#'])
-}
-
 fn is_allowed(character: char) -> bool {
     match character {
         '.' | '_' | '~' | ':' | '@' | '|' | '+' | '=' | '/' | '\'' | '#' | '-' => true,
@@ -40,9 +34,8 @@ mod tests {
     #[test]
     fn ids_are_visible_text_of_at_most_255_bytes() {
         for id in ["o'brien@example.com", "USER#7", "åsa", "a\u{30a}sa", "अर्जुन", &"å".repeat(127)] {
-            assert!(is_valid_id(id) && needs_format_0_4(id), "{id}");
+            assert!(is_valid_id(id), "{id}");
         }
-        assert!(!needs_format_0_4("auth0|a+b=/"));
         for id in [
             "",
             "a b",

@@ -8,7 +8,6 @@ use belfry_core::destination::{Destination, DestinationMap};
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
@@ -59,9 +58,7 @@ impl BrandGenerations {
 impl DestinationService {
     /// Call this before deleting a brand.
     pub async fn disable_for_brand(&self, owner: &Owner, brand: &str) -> Result<()> {
-        if !self.platform.format.allows(StoreFormat::V0_3).await?
-            || matches!(self.brands.read(owner, brand).await, Ok(None))
-        {
+        if matches!(self.brands.read(owner, brand).await, Ok(None)) {
             return Ok(());
         }
         let renew = |stored: &mut Option<Generation>| *stored = Some(Generation(self.platform.rng.next_u64()));

@@ -10,7 +10,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::{DocumentKey, DocumentPart};
 use belfry_core::ports::recipients::{HolderPage, MAX_RECIPIENT_PAGE_SIZE};
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use belfry_request::address;
 use futures::future::try_join_all;
@@ -82,10 +81,6 @@ impl DestinationService {
         hashes: &BTreeSet<String>,
         held: &BTreeSet<String>,
     ) -> Result<bool> {
-        // An erasure by version 0.3 would leave these documents behind.
-        if !self.platform.format.allows(StoreFormat::V0_4).await? {
-            return Ok(false);
-        }
         let writes: Vec<_> =
             hashes.iter().map(|hash| self.set_listed(owner, recipient, hash, held.contains(hash))).collect();
         Ok(try_join_all(writes).await?.contains(&true))

@@ -15,7 +15,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::recipients::{Profile, ProfileSwap, RecipientStore};
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::endpoint::ENDPOINT_PREFIX;
 use belfry_request::fields::FieldProblem;
 
@@ -69,7 +68,7 @@ impl DestinationService {
         }
     }
 
-    /// Creates or replaces a destination. The store must have [`StoreFormat::V0_3`].
+    /// Creates or replaces a destination.
     pub async fn put(
         &self,
         owner: &Owner,
@@ -160,11 +159,9 @@ impl DestinationService {
 
     /// Deletes all of a recipient's destinations, even if their key is lost. Call it before deleting the profile.
     pub async fn clear(&self, owner: &Owner, recipient: &str) -> Result<()> {
-        if self.platform.format.allows(StoreFormat::V0_3).await? {
-            let hashes = self.address_hashes(self.list_readable(owner, recipient).await?.values());
-            self.platform.vault.remove(document_key(owner, recipient)).await?;
-            self.sync_holder(owner, recipient, &hashes).await?;
-        }
+        let hashes = self.address_hashes(self.list_readable(owner, recipient).await?.values());
+        self.platform.vault.remove(document_key(owner, recipient)).await?;
+        self.sync_holder(owner, recipient, &hashes).await?;
         Ok(())
     }
 }

@@ -19,7 +19,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
-use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::ports::StoreError;
@@ -27,7 +26,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::{Preferences, Settings};
@@ -117,13 +115,6 @@ impl PreferenceService {
     #[must_use]
     pub fn with_workflows(self, workflows: Arc<dyn WorkflowChannels>) -> Self {
         Self { workflows: Some(workflows), ..self }
-    }
-
-    /// Raises the store's format for `feature`, or logs why it cannot be stored.
-    async fn try_raise_format(&self, feature: &'static str) -> Result<bool> {
-        let Err(blocker) = self.platform.format.raise(StoreFormat::V0_3).await? else { return Ok(true) };
-        self.platform.telemetry.record(&TelemetryEvent::FormatBlocked { feature, blocker });
-        Ok(false)
     }
 
     /// Applies `change` to the stored preferences; an identical result changes nothing. `actor` identifies who made the

@@ -6,7 +6,6 @@ use belfry_core::crypto::links::LinkPayload;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
 use belfry_core::ports::suppressions::SuppressionEntry;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
 use belfry_domain::frequency::Frequency;
@@ -218,7 +217,7 @@ impl PreferenceService {
     /// Returns each class after its categories. Classes with categories come first, and required ones last.
     pub async fn choices(&self, snapshot: &Snapshot<'_>) -> Result<PreferenceChoices> {
         let scope = snapshot.scope;
-        let offers_timing = scope.recipient.is_some() && !self.platform.format.is_blocked(StoreFormat::V0_3).await?;
+        let offers_timing = scope.recipient.is_some();
         let mut categories = Vec::new();
         let mut enabled_classes = BTreeMap::new();
         for effective in self.effective(snapshot).await? {
@@ -327,10 +326,6 @@ impl PreferenceService {
         let choices = self.choices(&snapshot).await?;
         let mut changes = choices.changes(submitted);
         changes.frequencies.retain(|name, choice| check_frequency(&snapshot.catalog, name, *choice).is_ok());
-        let is_newer = |(_, group): &(String, ChannelGroup)| ChannelKind::find_newer(group.channels()).is_some();
-        if changes.switches.keys().any(is_newer) && !self.try_raise_format("WhatsApp preferences").await? {
-            changes.switches.retain(|switch, _| !is_newer(switch));
-        }
         if changes == SubmittedChoices::default() {
             return Ok(());
         }
@@ -401,7 +396,7 @@ impl PreferenceService {
 
     async fn save_timing(&self, scope: &PreferenceScope, changes: &SubmittedChoices) -> Result<()> {
         let is_changed = !changes.frequencies.is_empty() || changes.quiet_hours.is_some();
-        if is_changed && scope.recipient.is_some() && self.try_raise_format("frequencies and quiet hours").await? {
+        if is_changed && scope.recipient.is_some() {
             let apply = |settings: &mut Settings| {
                 settings.frequency.extend(changes.frequencies.clone());
                 if let Some(hours) = &changes.quiet_hours {

@@ -68,7 +68,7 @@ impl Snapshot<'_> {
         set_switches(preferences);
         if switches().all(|(_, is_on)| !is_on) {
             let was_last = ticked(preferences).is_empty() && !ticked(&earlier).is_empty();
-            if was_last && self.allows_row_only && self.is_optional_class(class) && !self.is_refused(&earlier, class) {
+            if was_last && self.is_optional_class(class) && !self.is_refused(&earlier, class) {
                 self.refuse(preferences, class, true);
             }
         } else if earlier.level(workspace).and_then(|level| level.undo.get(class)).is_some_and(|undo| undo.implied) {
@@ -150,9 +150,7 @@ impl Snapshot<'_> {
                 return;
             }
             let undo = settings.refuse(class, &self.names_in(class), is_implied);
-            if self.allows_row_only {
-                settings.undo.insert(class.to_owned(), undo);
-            }
+            settings.undo.insert(class.to_owned(), undo);
         });
     }
 
@@ -165,9 +163,7 @@ impl Snapshot<'_> {
         for settings in preferences.workspaces.values_mut().filter(|settings| settings.has_opt_in(class, &names)) {
             let mut undo = settings.refuse(class, &names, false);
             undo.follows_general = true;
-            if self.allows_row_only {
-                settings.undo.insert(class.to_owned(), undo);
-            }
+            settings.undo.insert(class.to_owned(), undo);
         }
     }
 
@@ -194,7 +190,6 @@ impl Snapshot<'_> {
         let rules = Precedence { preferences, ..self.precedence(self.kind(class)) };
         let mut groups = ChannelGroup::ALL.to_vec();
         groups.retain(|group| group.channels().all(|channel| rules.decide(channel).level != own_level));
-        groups.retain(|group| self.allows_row_only || ChannelKind::find_newer(group.channels()).is_none());
         for group in groups {
             self.set_switch(preferences, class, &Vec::from_iter(group.channels()), true);
         }

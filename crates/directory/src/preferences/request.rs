@@ -235,24 +235,6 @@ pub struct PreferencesPatch {
 }
 
 impl SettingsChange {
-    /// Returns a field whose value version 0.2 could not read.
-    #[must_use]
-    pub fn new_field(&self) -> Option<&'static str> {
-        let has_frequency = self.frequency.iter().flatten().any(|(_, choice)| choice.is_some());
-        let rows = self.row_only.iter().flatten().flat_map(|(_, row)| [&row.switches, &row.hidden]);
-        let all_toggles = self.categories.values().chain([&self.every]).chain(rows);
-        let channels = all_toggles.flat_map(|toggles| toggles.channels.keys());
-        has_frequency
-            .then_some("frequency")
-            .or(matches!(self.quiet_hours, Some(Some(_))).then_some("quiet_hours"))
-            .or(ChannelKind::find_newer(channels.copied()))
-    }
-
-    #[must_use]
-    pub fn has_row_only(&self) -> bool {
-        self.row_only.as_ref().is_some_and(|rows| !rows.is_empty())
-    }
-
     /// Makes an omitted `quiet_hours` remove the stored ones.
     pub fn replace_quiet_hours(&mut self) {
         self.quiet_hours.get_or_insert(None);

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
 use belfry_domain::preferences::{ChannelToggles, RowOnly, Settings};
 use belfry_request::fields::Problems;
@@ -131,11 +130,5 @@ impl ScreenChanges {
             }
             self.classes.insert(name, if is_on { ClassChange::Restore } else { ClassChange::Refuse });
         }
-    }
-
-    /// Returns a field whose value version 0.2 could not read.
-    #[must_use]
-    pub fn new_field(&self) -> Option<&'static str> {
-        ChannelKind::find_newer(self.switches.keys().flat_map(|(_, group)| group.channels()))
     }
 }

@@ -4,7 +4,6 @@ use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::policy::defaults::LoadedDefaults;
 use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::suppressions::{Addressee, SuppressionEntry};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::Preferences;
 use belfry_domain::subject::CallSubject;
@@ -28,7 +27,6 @@ pub struct Snapshot<'a> {
     pub(super) addresses: Vec<LinkedAddress>,
     /// The active suppressions of `addresses`, and the unsubscribes that follow the recipient from other addresses.
     pub(super) suppressions: Vec<SuppressionEntry>,
-    pub(super) allows_row_only: bool,
     /// Set only for the link of an email that was sent to its address alone.
     pub(super) holders: Vec<Holder>,
     defaults: LoadedDefaults,
@@ -49,7 +47,6 @@ impl PreferenceService {
         let mut suppressions = self.load_suppressions(scope, &addresses).await?;
         suppressions.retain(|entry| !entry.is_expired(now));
         suppressions.sort_by_key(|entry| (entry.kind, entry.since));
-        let allows_row_only = self.platform.format.allows(StoreFormat::V0_4).await?;
         Ok(Snapshot {
             scope,
             catalog: Catalog {
@@ -61,7 +58,6 @@ impl PreferenceService {
             time_zone: profile.time_zone,
             addresses,
             suppressions,
-            allows_row_only,
             holders: Vec::new(),
             defaults,
             now,

@@ -7,7 +7,6 @@ use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::precedence::MessageKind;
 use belfry_domain::preferences::{ConsentRecord, Preferences};
@@ -62,18 +61,16 @@ impl PreferenceService {
         let is_off = scope.recipient.is_some() && !snapshot.precedence(kind).decide(channel).is_on;
         let entries: Vec<SuppressionEntry> = snapshot.unsubscribes(kind, channel).cloned().collect();
         if is_off || !entries.is_empty() || !snapshot.has_consent(kind.category, channel) {
-            let consent = self.new_consent(actor, channel, scope.workspace.as_deref(), kind.category).await?;
+            let consent = self.new_consent(actor, channel, scope.workspace.as_deref(), kind.category);
             let opt_in = |stored: &mut Preferences| {
                 if is_off {
                     snapshot.set_switch(stored, kind.category, &[channel], true);
                 }
-                consent.iter().for_each(|consent| add_consent(stored, consent));
+                add_consent(stored, &consent);
             };
-            if is_off || consent.is_some() {
-                let outcome = self.change(scope, actor, opt_in).await?;
-                if is_off && outcome == ChangeOutcome::NotStored {
-                    return Ok(outcome);
-                }
+            let outcome = self.change(scope, actor, opt_in).await?;
+            if is_off && outcome == ChangeOutcome::NotStored {
+                return Ok(outcome);
             }
         }
         if channel == ChannelKind::Email && !entries.is_empty() {
@@ -91,56 +88,30 @@ impl PreferenceService {
             let is_within_scope = entry.brand.is_some() || scope.workspace.is_none();
             if entry.category.as_deref() == Some(kind.category) && is_within_scope && !covers_others {
                 store.remove_suppression(&scope.owner, entry.id(&scope.owner)).await?;
-            } else if self.platform.format.allows(StoreFormat::V0_3).await? {
-                update_entry(&**store, &scope.owner, entry, add_exception).await?;
             } else {
-                self.split_by_class(snapshot, &entry, kind.class).await?;
+                update_entry(&**store, &scope.owner, entry, add_exception).await?;
             }
         }
         Ok(ChangeOutcome::Updated)
-    }
-
-    /// Replaces an unsubscribe from everything with one for each other class, for a store that version 0.2 may read.
-    async fn split_by_class(&self, snapshot: &Snapshot<'_>, entry: &SuppressionEntry, wanted: &str) -> Result<()> {
-        let store = &self.suppressions;
-        let owner = &snapshot.scope.owner;
-        for class in snapshot.catalog.policy.classes.values() {
-            let part = SuppressionEntry { category: Some(class.name.clone()), ..entry.clone() };
-            if !class.required
-                && class.name != wanted
-                && store.write_suppression(owner, &part, OnConflict::KeepLonger).await? == PutSuppressionResult::TooMany
-            {
-                return Ok(());
-            }
-        }
-        store.remove_suppression(owner, entry.id(owner)).await
     }
 
     /// Removes one unsubscribe as a whole, at the request of the person on their page.
     pub(super) async fn lift(&self, scope: &PreferenceScope, entry: &SuppressionEntry) -> Result<()> {
         let category = entry.category.as_deref().unwrap_or(ALL_CATEGORIES);
         let actor = SET_ON_PREFERENCES_PAGE;
-        if let Some(consent) = self.new_consent(actor, entry.channel, entry.brand.as_deref(), category).await? {
-            self.change(scope, actor, |stored| add_consent(stored, &consent)).await?;
-        }
+        let consent = self.new_consent(actor, entry.channel, entry.brand.as_deref(), category);
+        self.change(scope, actor, |stored| add_consent(stored, &consent)).await?;
         self.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
     }
 
-    /// Returns `None` while the store's format cannot hold it.
-    async fn new_consent(
-        &self,
-        actor: &str,
-        channel: ChannelKind,
-        brand: Option<&str>,
-        category: &str,
-    ) -> Result<Option<ConsentRecord>> {
-        Ok(self.try_raise_format("consent records").await?.then(|| ConsentRecord {
+    fn new_consent(&self, actor: &str, channel: ChannelKind, brand: Option<&str>, category: &str) -> ConsentRecord {
+        ConsentRecord {
             at: self.platform.clock.now(),
             by: actor.to_owned(),
             category: category.to_owned(),
             channel,
             brand: brand.map(str::to_owned),
-        }))
+        }
     }
 
     pub(super) async fn suppress(

@@ -84,7 +84,7 @@ impl Snapshot<'_> {
         } else {
             let must_restore =
                 preferences.level(brand).is_some_and(|settings| switch.has_settings_to_restore(settings));
-            switch.store(preferences, false, self.allows_row_only && (must_restore || self.has_categories(name)));
+            switch.store(preferences, false, must_restore || self.has_categories(name));
             preferences.edit(brand, |settings| {
                 settings.forget_refused_opt_ins(name);
                 if let Some(row) = settings.row_only.get_mut(name).filter(|_| self.has_categories(name)) {
@@ -104,12 +104,12 @@ impl Snapshot<'_> {
             // Push may have been on for only some of its services before it was turned off.
             on_count == shown.len() || (on_count > 0 && preferences != before)
         };
-        let keeps_class_setting = self.allows_row_only && self.has_categories(kind.category);
+        let keeps_class_setting = self.has_categories(kind.category);
         if !is_done(preferences) && !keeps_class_setting {
             preferences.edit(kind.brand, |settings| settings.remove_settings(kind.category, channels));
         }
         if !is_done(preferences) {
-            switch.store(preferences, true, self.allows_row_only && switch.is_class());
+            switch.store(preferences, true, switch.is_class());
         }
     }
 

@@ -11,7 +11,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentPart;
 use belfry_core::ports::recipients::{DeviceRef, MAX_RECIPIENT_PAGE_SIZE};
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use futures::future::try_join_all;
@@ -21,7 +20,7 @@ use super::RecipientService;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Says that an owner's devices were checked when no older release could register any more.
+/// Says that an owner's devices were checked.
 #[derive(Serialize, Deserialize)]
 struct DevicesChecked {}
 
@@ -32,14 +31,10 @@ impl Document for DevicesChecked {
 }
 
 impl RecipientService {
-    /// Checks all devices at startup, and again whenever the last node of an older release has left.
+    /// Checks all devices once after startup.
     pub async fn remove_duplicate_devices(self: Arc<Self>, api_keys: Arc<dyn ApiKeyStore>, context: WorkerContext) {
         let mut is_due = true;
-        let mut had_older_node = false;
         loop {
-            let has_older_node = !self.platform.format.all_nodes_support(StoreFormat::V0_4);
-            is_due |= had_older_node && !has_older_node;
-            had_older_node = has_older_node;
             if is_due {
                 match self.check_owners(&*api_keys, &context).await {
                     Ok(()) => is_due = false,
@@ -55,10 +50,9 @@ impl RecipientService {
     }
 
     async fn check_owners(&self, api_keys: &dyn ApiKeyStore, context: &WorkerContext) -> Result<()> {
-        let is_final = self.platform.format.allows(StoreFormat::V0_4).await?;
         let key_owners = api_keys.list_owners().await?;
         for (tenant, environment) in (self.platform.policy)().owners(key_owners) {
-            match self.check_owner(&Owner { tenant, environment }, is_final, context).await {
+            match self.check_owner(&Owner { tenant, environment }, context).await {
                 // One owner's unreadable record must not hold up the others. The next start tries it again.
                 Err(error @ (StoreError::Corrupt(_) | StoreError::Newer(_))) => self.report_failed_check(error),
                 result => result?,
@@ -67,7 +61,7 @@ impl RecipientService {
         Ok(())
     }
 
-    async fn check_owner(&self, owner: &Owner, is_final: bool, context: &WorkerContext) -> Result<()> {
+    async fn check_owner(&self, owner: &Owner, context: &WorkerContext) -> Result<()> {
         let vault = &self.platform.vault;
         let key = owner.document_key("devices checked", &[]);
         if !vault.read_sealed(key, DocumentPart::Stamp).await?.is_empty() {
@@ -83,7 +77,7 @@ impl RecipientService {
             cursor = Some(next_cursor);
         }
         // A single page is cheap to check again.
-        if is_final && cursor.is_some() {
+        if cursor.is_some() {
             vault.replace(key.into(), |checked| *checked = Some(DevicesChecked {})).await?;
         }
         Ok(())

@@ -76,12 +76,6 @@ impl ProfilePatch {
         self.fields.get("email")?.as_deref()
     }
 
-    /// Returns a field that the patch sets and version 0.2 lacks.
-    #[must_use]
-    pub fn identity_field(&self) -> Option<&'static str> {
-        ["name", "avatar_url"].into_iter().find(|field| self.fields.get(*field).is_some_and(Option::is_some))
-    }
-
     pub(super) fn touches_identity(&self) -> bool {
         self.fields.contains_key("name") || self.fields.contains_key("avatar_url")
     }

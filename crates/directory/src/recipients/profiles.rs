@@ -9,7 +9,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile, ProfileSwap, Recipient};
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_request::fields::FieldProblem;
 use futures::future::try_join_all;
@@ -121,8 +120,7 @@ impl RecipientService {
         let at = self.next_write_time(&stored.profile);
         let write = ProfileWrite { at, is_new, ..ProfileWrite::new(id.to_owned(), fields.clone()) };
         let mut profile = self.merge(owner, &write, Profile::default())?;
-        let keeps_times = self.platform.format.allows(StoreFormat::V0_3).await?;
-        profile.written_at = keeps_times.then(|| (ALL_FIELDS.to_owned(), write.at)).into_iter().collect();
+        profile.written_at = [(ALL_FIELDS.to_owned(), write.at)].into();
         let change = ProfileSwap { recipient: write.id, expected: stored.profile, new: profile };
         self.prepare_address_changes(owner, std::slice::from_ref(&change)).await?;
         self.store.put_profile(owner, id, &change.new).await?;
@@ -173,7 +171,6 @@ impl RecipientService {
 
     /// Applies planned merges, each atomically. They are durable on return.
     pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>) -> Result<()> {
-        let keeps_times = self.platform.format.allows(StoreFormat::V0_3).await?;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let bases = self.read_for_merge(owner, &writes).await?;
             let mut attempted = Vec::new();
@@ -184,9 +181,6 @@ impl RecipientService {
                 }
                 let expected = stored.unwrap_or_default().profile;
                 let mut new = self.merge(owner, &write, base)?;
-                if !keeps_times {
-                    new.written_at.clone_from(&expected.written_at);
-                }
                 if new.attributes.len() > MAX_ATTRIBUTES {
                     // Another write has taken the room since the merge was planned.
                     new.attributes.retain(|name, _| expected.attributes.contains_key(name));

@@ -9,7 +9,6 @@ use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::recipients::{Profile, ProfileSwap};
 use belfry_core::records::Result;
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::{address, phone};
 use futures::future::try_join_all;
@@ -24,9 +23,6 @@ impl RecipientService {
 
     /// Call this before deleting the profile.
     pub async fn note_deletion(&self, owner: &Owner, id: &str) -> Result<()> {
-        if !self.platform.format.allows(StoreFormat::V0_5).await? {
-            return Ok(());
-        }
         // The addresses stay, because a receipt outlives a deletion and must still not go to one of them.
         let mark = |stored: &mut Option<Removals>| {
             stored.get_or_insert_default().deleted_at = Some(self.platform.clock.now());
@@ -83,9 +79,6 @@ impl RecipientService {
             (expected.email != new.email || expected.phone != new.phone) && *expected != Profile::default()
         };
         let changes = Vec::from_iter(changes.iter().filter(changes_address));
-        if changes.is_empty() || !self.platform.format.allows(StoreFormat::V0_5).await? {
-            return Ok(());
-        }
         for batch in changes.chunks(MAX_BATCH_ITEMS) {
             let writes = Vec::from_iter(batch.iter().map(|change| self.note_address_change(owner, change)));
             try_join_all(writes).await?;

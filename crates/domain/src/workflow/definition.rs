@@ -8,10 +8,6 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
-use super::branch::FlatStep;
-use super::steps::reads_engagement;
-use super::timing::parse_local_time;
-use crate::channel::ChannelKind;
 use crate::key::{Key, KeyKind, derive_key};
 
 /// A list of steps that runs once for each recipient of a trigger.
@@ -342,87 +338,7 @@ impl<'de> Visitor<'de> for DelayVisitor {
     }
 }
 
-impl StepDefinition {
-    fn reads_engagement(&self) -> bool {
-        let drop_if = self.batch.iter().flat_map(|batch| &batch.drop_if);
-        self.condition.iter().chain(&self.stop_if).chain(drop_if).any(|condition| reads_engagement(condition))
-    }
-}
-
 impl Definition {
-    /// Returns a field whose use version 0.2 would refuse, if there is one.
-    #[must_use]
-    pub fn newer_field(&self) -> Option<&'static str> {
-        let mut is_batched = false;
-        let in_step = |step: &StepDefinition| match (&step.send, &step.batch) {
-            _ if step.branch.is_some() => Some("branch"),
-            _ if step.wait_for.is_some() => Some("wait_for"),
-            _ if step.fetch.is_some() => Some("fetch"),
-            _ if step.reads_engagement() => Some("steps.NAME.clicked or .opened"),
-            (Some(send), _) if send.collapse.is_some() => Some("send.collapse"),
-            (Some(send), _) => {
-                let channels = send.channels.iter().flatten().filter_map(|name| name.parse::<ChannelKind>().ok());
-                send.category.as_ref().and(Some("category")).or(ChannelKind::find_newer(channels))
-            }
-            (_, Some(batch)) if batch.windows.is_some() => Some("batch.windows"),
-            (_, Some(batch)) if batch.drop_muted.is_some() => Some("batch.drop_muted"),
-            (_, Some(batch)) if batch.rebatch.is_some() => Some("batch.rebatch"),
-            (_, Some(_)) => std::mem::replace(&mut is_batched, step.condition.is_none()).then_some("batch after batch"),
-            (None, None) => None,
-        };
-        self.category.as_ref().and(Some("category")).or_else(|| self.steps.iter().find_map(in_step))
-    }
-
-    /// Returns a field whose use version 0.3 would refuse, if there is one.
-    #[must_use]
-    pub fn field_needing_0_4(&self) -> Option<&'static str> {
-        let in_step = |step: &StepDefinition| {
-            let fields = [
-                ("delay.if_past", step.delay.as_ref().is_some_and(|delay| delay.to_fields().if_past.is_some())),
-                ("send.expires_at", step.send.as_ref().is_some_and(|send| send.expires_at.is_some())),
-                ("send.app", step.send.as_ref().is_some_and(|send| send.app.is_some())),
-                ("wait_for.until", step.wait_for.as_ref().is_some_and(|wait| wait.until.is_some())),
-                ("throttle.on_limit", step.throttle.as_ref().is_some_and(|throttle| throttle.on_limit.is_some())),
-            ];
-            fields.into_iter().find_map(|(name, is_used)| is_used.then_some(name))
-        };
-        self.exit_on
-            .first()
-            .and(Some("exit_on"))
-            .or_else(|| self.flat_steps().iter().find_map(|flat| in_step(flat.step)))
-    }
-
-    /// Returns a field whose use version 0.4 would refuse, if there is one.
-    #[must_use]
-    pub fn field_needing_0_5(&self) -> Option<&'static str> {
-        let has_local_time_beside_until = |flat: &FlatStep<'_>| {
-            let fields = flat.step.delay.as_ref().map(DelayDefinition::to_fields);
-            fields.is_some_and(|fields| fields.until.is_some() && fields.local_time.is_some())
-        };
-        self.keep_messages
-            .and(Some("keep_messages"))
-            .or_else(|| self.flat_steps().iter().any(has_local_time_beside_until).then_some("delay.local_time"))
-    }
-
-    /// Returns a field whose value version 0.6 would refuse, if there is one.
-    #[must_use]
-    pub fn field_needing_0_7(&self) -> Option<&'static str> {
-        let has_last_day = |text: Option<&String>| {
-            text.is_some_and(|text| parse_local_time(text).is_ok_and(|cron| cron.has_last_day()))
-        };
-        self.flat_steps().iter().find_map(|FlatStep { step, .. }| {
-            let local_time = step.delay.as_ref().and_then(|delay| delay.to_fields().local_time);
-            let windows = step.batch.as_ref().and_then(|batch| batch.windows.as_ref());
-            let fields = [
-                ("delay.local_time", local_time.as_ref()),
-                ("batch.window", step.batch.as_ref().and_then(|batch| batch.window.as_ref())),
-                ("batch.windows.daily", windows.and_then(|windows| windows.daily.as_ref())),
-                ("batch.windows.weekly", windows.and_then(|windows| windows.weekly.as_ref())),
-            ];
-            fields.into_iter().find_map(|(name, text)| has_last_day(text).then_some(name))
-        })
-    }
-
     /// Returns the hash of the content. It does not depend on the format, the order of keys or comments. Absent fields
     /// are not hashed, so adding an optional field to the format keeps existing versions.
     #[must_use]

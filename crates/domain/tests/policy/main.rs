@@ -19,7 +19,6 @@ mod fixtures;
 // Included by path, so that testing this crate does not build the servers and mocks of `belfry-test-support`.
 #[path = "../../../test-support/src/golden.rs"]
 mod golden;
-mod inbox;
 mod login_codes;
 mod message_ids;
 mod precedence;

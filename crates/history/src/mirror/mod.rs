@@ -116,7 +116,7 @@ impl Mirror {
         })
     }
 
-    /// Version 0.3 does not track its writes.
+    /// False for a store that no node has raised yet, which a command can open. Version 0.3 does not track its writes.
     async fn has_format(&self) -> Result<bool> {
         Ok(StoreFormat::from_markers(&self.installation.get_markers().await?) >= StoreFormat::V0_4)
     }

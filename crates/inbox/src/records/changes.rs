@@ -7,9 +7,9 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
 use belfry_domain::Key;
 
-use super::RecordInboxes;
 use super::layout::{Entry, Head, MIN_TOMBSTONE_LIFETIME, edit_list, folder_list};
 use super::read::keys_of;
+use crate::Inboxes;
 use crate::{Changes, Event, Filter, Folder, Removal, StreamPosition};
 
 /// The sizes of the reads from one list. A stream that is further behind is reset.
@@ -59,8 +59,9 @@ impl Head {
     }
 }
 
-impl RecordInboxes {
-    /// Like [`Inboxes::changes`](crate::Inboxes::changes), for the messages of the filter's brands and app.
+impl Inboxes {
+    /// Returns what has changed after `since` among the messages of the filter's brands and app. Without `since`, it
+    /// returns only the current position.
     pub async fn changes(
         &self,
         recipient: &RecipientRef,

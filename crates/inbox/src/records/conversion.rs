@@ -8,12 +8,12 @@ use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
 use belfry_domain::Key;
 use belfry_domain::inbox::{InboxEntry, MessageSources};
 
-use super::RecordInboxes;
 use super::layout::{item_key, withdrawal_key};
 use super::transaction::Transaction;
+use crate::Inboxes;
 use crate::{Message, NewMessage, Removal};
 
-impl RecordInboxes {
+impl Inboxes {
     pub(crate) async fn has_document(&self, inbox: Key) -> Result<bool> {
         Ok(!self.records.vault.read_sealed(inbox, DocumentPart::Stamp).await?.is_empty())
     }

@@ -6,9 +6,9 @@ use belfry_domain::Key;
 use belfry_domain::inbox::MessageState;
 use serde::{Deserialize, Serialize};
 
-use super::RecordInboxes;
 use super::layout::{Entry, Item, Tombstone, child_key, item_key};
 use super::read::keys_of;
+use crate::Inboxes;
 use crate::{Filter, Folder, MAX_PAGE_SIZE, SeenRecorder};
 
 pub struct MarkAllRequest {
@@ -19,7 +19,7 @@ pub struct MarkAllRequest {
     pub up_to: Option<Key>,
     /// A message of any other brand or app counts as unknown for `up_to`.
     pub scope: Filter,
-    /// Leaves out what has arrived or changed since this [version](RecordInboxes::version).
+    /// Leaves out what has arrived or changed since this [version](Inboxes::version).
     pub as_of: Option<u64>,
 }
 
@@ -53,7 +53,7 @@ impl MarkAll {
     }
 }
 
-impl RecordInboxes {
+impl Inboxes {
     /// Returns a number that grows with every change to the inbox.
     pub async fn version(&self, recipient: &RecipientRef) -> Result<u64> {
         Ok(self.head(self.convert(recipient).await?).await?.version)

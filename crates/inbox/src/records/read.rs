@@ -6,8 +6,8 @@ use belfry_core::records::Result;
 use belfry_domain::{Key, UnixMs};
 use futures::future::try_join_all;
 
-use super::RecordInboxes;
 use super::layout::{Entry, Head, Item, folder_list, item_keys};
+use crate::Inboxes;
 use crate::{Counts, Filter, Folder, MAX_PAGE_SIZE, Message, Page, PageQuery};
 
 impl Head {
@@ -31,7 +31,7 @@ pub(super) fn keys_of(entries: &[ListEntry]) -> Vec<Key> {
     entries.iter().map(|entry| entry.key).collect()
 }
 
-impl RecordInboxes {
+impl Inboxes {
     pub(super) async fn head(&self, inbox: Key) -> Result<Head> {
         Ok(self.records.get::<Entry>(inbox).await?.map(|record| record.value.into_head()).unwrap_or_default())
     }
@@ -87,7 +87,8 @@ impl RecordInboxes {
         Ok(messages.filter(|message| self.now() < message.expires_at).collect())
     }
 
-    pub(crate) async fn seen_at(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<Option<UnixMs>> {
+    /// Returns when the recipient first saw one of the messages.
+    pub async fn seen_at(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<Option<UnixMs>> {
         let inbox = self.convert(recipient).await?;
         let records = self.records.get_all::<Entry>(item_keys(inbox, ids)).await?;
         Ok(records.iter().filter_map(|record| record.value.seen_at()).min())
@@ -98,7 +99,7 @@ impl RecordInboxes {
         Ok(filter.select(&self.head(inbox).await?.counts))
     }
 
-    pub(crate) async fn page(&self, recipient: &RecipientRef, query: &PageQuery) -> Result<Page> {
+    pub async fn page(&self, recipient: &RecipientRef, query: &PageQuery) -> Result<Page> {
         let inbox = self.convert(recipient).await?;
         let (page, is_intact) = self.read_page(inbox, query).await?;
         if is_intact {

@@ -11,9 +11,9 @@ use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, Tracked, contenti
 use belfry_core::store_deadline;
 use belfry_domain::Key;
 
-use super::RecordInboxes;
 use super::layout::{Entry, Head, Tombstone, folder_list};
 use super::read::keys_of;
+use crate::Inboxes;
 use crate::{Counts, Folder, MAX_CAPACITY, MAX_PAGE_SIZE, Removal};
 
 /// The default deduplication window, for a message whose own cannot be read.
@@ -26,8 +26,9 @@ fn drop_if_corrupt(error: StoreError) -> Result<()> {
     if matches!(error, StoreError::Corrupt(_)) { Ok(()) } else { Err(error) }
 }
 
-impl RecordInboxes {
-    pub(crate) async fn clear(&self, recipient: &RecipientRef) -> Result<()> {
+impl Inboxes {
+    /// Deletes all messages, including those that cannot be decrypted.
+    pub async fn clear(&self, recipient: &RecipientRef) -> Result<()> {
         let inbox = recipient.inbox_key();
         self.records.remember(|| Fact::InboxCleared { inbox, at: self.now() }).await?;
         let permit = self.lock(inbox).await;

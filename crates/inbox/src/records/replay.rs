@@ -5,7 +5,6 @@ use belfry_core::ports::records::{ListOrder, ListQuery};
 use belfry_core::records::Result;
 use belfry_domain::{Key, UnixMs};
 
-use super::RecordInboxes;
 use super::layout::{folder_list, withdrawal_key};
 use super::read::keys_of;
 use crate::{Folder, Inboxes, MAX_PAGE_SIZE, Removal};
@@ -13,16 +12,15 @@ use crate::{Folder, Inboxes, MAX_PAGE_SIZE, Removal};
 impl Inboxes {
     /// Applies a fact again, if it concerns inboxes.
     pub async fn replay(&self, fact: &Fact) -> Result<()> {
-        let inboxes = &self.records;
         match fact {
             Fact::Withdrawal { key, through, sequence } => {
-                inboxes.store_withdrawal(*key, *through, *sequence).await.map(drop)
+                self.store_withdrawal(*key, *through, *sequence).await.map(drop)
             }
-            Fact::MessagesWithdrawn { inbox, ids } => inboxes.remove_and_block(*inbox, ids).await,
+            Fact::MessagesWithdrawn { inbox, ids } => self.remove_and_block(*inbox, ids).await,
             Fact::PersonErased(person) => {
-                inboxes.store_withdrawal(withdrawal_key(&person.owner, person.actor), person.at, None).await.map(drop)
+                self.store_withdrawal(withdrawal_key(&person.owner, person.actor), person.at, None).await.map(drop)
             }
-            Fact::InboxCleared { inbox, at } => inboxes.clear_until(*inbox, *at).await,
+            Fact::InboxCleared { inbox, at } => self.clear_until(*inbox, *at).await,
             Fact::Event(_)
             | Fact::Replacement { .. }
             | Fact::Sequence(_)
@@ -33,9 +31,7 @@ impl Inboxes {
             | Fact::NotificationsErased(_) => Ok(()),
         }
     }
-}
 
-impl RecordInboxes {
     async fn clear_until(&self, inbox: Key, until: UnixMs) -> Result<()> {
         for folder in Folder::ALL {
             let list = folder_list(inbox, folder, None);

@@ -7,8 +7,8 @@ use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::{Key, UnixMs};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::RecordInboxes;
 use super::layout::{Edit, Entry, Head, Item, MIN_TOMBSTONE_LIFETIME, RemovedItem, Tombstone, edit_list, item_key};
+use crate::Inboxes;
 use crate::{Group, Message, NewMessage, Removal};
 
 /// Limits the size of the head and the cost of a filter. The messages of further groups lose their category and, at
@@ -16,7 +16,7 @@ use crate::{Group, Message, NewMessage, Removal};
 const MAX_GROUPS: usize = 256;
 
 pub(super) struct Transaction<'a> {
-    inboxes: &'a RecordInboxes,
+    inboxes: &'a Inboxes,
     pub inbox: Key,
     pub now: UnixMs,
     pub head: Head,
@@ -26,7 +26,7 @@ pub(super) struct Transaction<'a> {
     changed: BTreeSet<Key>,
 }
 
-impl RecordInboxes {
+impl Inboxes {
     /// Makes this node's writers of an inbox take turns, so that they conflict only with other nodes.
     pub(super) async fn lock(&self, inbox: Key) -> Option<OwnedSemaphorePermit> {
         self.records.vault.update_lock(inbox).acquire_owned().await.ok()

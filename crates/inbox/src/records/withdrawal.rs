@@ -15,9 +15,9 @@ use belfry_domain::{Key, UnixMs};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use super::RecordInboxes;
 use super::layout::{Entry, item_keys, withdrawal_key};
 use super::read::keys_of;
+use crate::Inboxes;
 use crate::Removal;
 
 const MIN_LIFETIME: Duration = Duration::from_secs(90 * 24 * 3_600);
@@ -81,7 +81,7 @@ impl Withdrawal {
     }
 }
 
-impl RecordInboxes {
+impl Inboxes {
     /// Withdraws an owner's messages of `source`. Returns whether all are removed; the worker removes the rest.
     pub async fn withdraw(&self, owner: &Owner, source: Key, scope: WithdrawalScope) -> Result<bool> {
         let key = withdrawal_key(owner, source);

@@ -10,14 +10,12 @@ use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::due::Work;
 use belfry_core::ports::records::{Due, RecordWrite, StoredRecord, TakeDueRequest, Transaction, WorkQueue};
 use belfry_core::records::{Result, Tracked};
-use belfry_core::store_format::StoreFormat;
 use belfry_core::stored::MAX_NEWER_RETRY_DELAY;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::Key;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 
-use super::RecordInboxes;
 use super::layout::Entry;
 use crate::{Inboxes, MAX_PAGE_SIZE, Removal, SeenRecorder};
 
@@ -34,7 +32,7 @@ impl Inboxes {
     }
 
     async fn run_worker(self: Arc<Self>, seen: Arc<dyn SeenRecorder>, context: WorkerContext) {
-        let records = &self.records.records;
+        let records = &self.records;
         let mut wake = context.wake_on(Work::Inbox);
         loop {
             match self.process_due(&*seen).await {
@@ -58,36 +56,30 @@ impl Inboxes {
 
     /// Processes one batch of due records, and returns whether there were any. One failure does not stop the others.
     pub async fn process_due(&self, seen: &dyn SeenRecorder) -> Result<bool> {
-        if !self.format.allows(StoreFormat::V0_3).await? {
-            return Ok(false);
-        }
-        let inboxes = &self.records;
-        let now = inboxes.now();
+        let now = self.now();
         let request = TakeDueRequest { queue: WorkQueue::Inbox, limit: MAX_PAGE_SIZE };
-        let due = inboxes.records.store.take_due_records(vec![request], now, now.plus(LEASE)).await?;
+        let due = self.records.store.take_due_records(vec![request], now, now.plus(LEASE)).await?;
         let mut items_by_inbox: BTreeMap<Key, Vec<&StoredRecord>> = BTreeMap::new();
         let mut tasks = Vec::new();
         for stored in &due.records {
-            match inboxes.records.open(stored.key, &stored.body) {
+            match self.records.open(stored.key, &stored.body) {
                 Ok(Tracked { value: Entry::Item(item), .. }) => {
                     items_by_inbox.entry(item.inbox).or_default().push(stored)
                 }
                 record => {
-                    let work = async move { inboxes.advance(record?, seen).await };
-                    tasks.push(inboxes.postpone_if_unreadable(vec![stored], work.boxed()).boxed());
+                    let work = async move { self.advance(record?, seen).await };
+                    tasks.push(self.postpone_if_unreadable(vec![stored], work.boxed()).boxed());
                 }
             }
         }
         for (inbox, items) in items_by_inbox {
-            let work = inboxes.expire_or_end_snooze(inbox, items.iter().map(|item| item.key).collect());
-            tasks.push(inboxes.postpone_if_unreadable(items, work.boxed()).boxed());
+            let work = self.expire_or_end_snooze(inbox, items.iter().map(|item| item.key).collect());
+            tasks.push(self.postpone_if_unreadable(items, work.boxed()).boxed());
         }
         let results: Vec<Result<()>> = stream::iter(tasks).buffer_unordered(CONCURRENCY).collect().boxed().await;
         results.into_iter().collect::<Result<()>>().map(|()| !due.records.is_empty())
     }
-}
 
-impl RecordInboxes {
     /// Runs the work of one partition's due records. If it meets an unreadable record, they make way for the others.
     async fn postpone_if_unreadable(&self, records: Vec<&StoredRecord>, work: BoxFuture<'_, Result<()>>) -> Result<()> {
         let (error, delay) = match work.await {

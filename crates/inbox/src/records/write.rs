@@ -8,16 +8,18 @@ use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
 use belfry_domain::inbox::MessageState;
 use belfry_domain::{Key, UnixMs};
 
-use super::RecordInboxes;
 use super::layout::{Entry, item_key, item_keys, withdrawal_key};
 use super::read::keys_of;
 use super::transaction::Transaction;
+use crate::Inboxes;
 use crate::{AddResult, Filter, Folder, MAX_PAGE_SIZE, NewMessage, Removal, SeenRecorder};
 
 const EVICTION_ORDER: [&[Folder]; 3] = [&[Folder::Read, Folder::Archived], &[Folder::Unread], &[Folder::Snoozed]];
 
-impl RecordInboxes {
-    pub(crate) async fn add(
+impl Inboxes {
+    /// Adds a message, unless it was added or withdrawn before. Calls `may_commit` right before the write that shows
+    /// the message.
+    pub async fn add(
         &self,
         recipient: &RecipientRef,
         new: &NewMessage,
@@ -96,7 +98,17 @@ impl RecordInboxes {
         self.update_each(inbox, &item_keys(inbox, ids), modify).await
     }
 
-    pub(crate) async fn set_state(&self, recipient: &RecipientRef, ids: &[Key], state: MessageState) -> Result<u32> {
+    /// Sets the state of messages, ignoring unknown ids. Returns the unread count.
+    pub async fn set_state(
+        &self,
+        recipient: &RecipientRef,
+        ids: &[Key],
+        state: MessageState,
+        seen: &dyn SeenRecorder,
+    ) -> Result<u32> {
+        if state != MessageState::Unread {
+            self.record_seen(recipient, ids, seen).await?;
+        }
         self.update_by_id(recipient, ids, |transaction, key| transaction.edit(key, |message| message.set_state(state)))
             .await
     }

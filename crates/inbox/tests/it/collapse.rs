@@ -1,12 +1,11 @@
 //! Messages that replace each other.
 
 use belfry_core::ports::raw::Collection;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_inbox::{AddResult, Collapse, Inboxes};
 use belfry_test_support::policy::DAY;
 
-use crate::harness::{Harness, ann, id, numbers, query, records};
+use crate::harness::{Harness, ann, id, numbers, query};
 
 /// Adds a message that was due at the time `number`. Odd and even numbers have different brands.
 async fn add(harness: &Harness, node: &Inboxes, number: u64, version: Option<i64>) -> (AddResult, Vec<u64>) {
@@ -21,7 +20,6 @@ async fn add(harness: &Harness, node: &Inboxes, number: u64, version: Option<i64
 #[tokio::test]
 async fn only_a_brands_newest_message_stays_in_any_order_of_arrival() {
     let harness = Harness::new();
-    StoreFormat::V0_4.write(&*harness.store).await.unwrap();
     let node = harness.node();
     add(&harness, &node, 1, None).await;
     for (number, version, shown) in
@@ -29,7 +27,7 @@ async fn only_a_brands_newest_message_stays_in_any_order_of_arrival() {
     {
         assert_eq!(add(&harness, &node, number, version).await, (AddResult::Added, vec![shown, 1]), "{number}");
     }
-    records(&node).await.delete(&ann(), &[id(8)], &*harness).await.unwrap();
+    node.delete(&ann(), &[id(8)], &*harness).await.unwrap();
     assert_eq!(add(&harness, &node, 12, Some(2)).await, (AddResult::Superseded { by_version: 3 }, vec![1]));
     for _ in 0..2 {
         harness.work_after(&node, DAY).await;

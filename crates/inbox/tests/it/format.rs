@@ -1,28 +1,22 @@
 //! Pins the stored format. A released line of `format.jsonl` must stay readable.
 
-use std::sync::Arc;
-
 use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::documents::version_stamp;
-use belfry_core::ports::installation::InstallationStore;
-use belfry_core::ports::markers::Marker;
 use belfry_core::ports::records::{RecordStore as _, RecordWrite, TakeDueRequest, Transaction, WorkQueue};
-use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
 use belfry_domain::UnixMs;
 use belfry_inbox::{AddResult, WithdrawalScope};
 use belfry_test_support::policy::DAY;
 
-use crate::harness::{HOUR, Harness, ann, id, records};
+use crate::harness::{HOUR, Harness, ann, id};
 
 #[tokio::test]
 async fn the_format_is_stable_and_unknown_fields_are_detected() {
     let harness = Harness::new();
     harness.clock.advance(UnixMs(4_000_000_000_000).since(harness.clock.now()));
     let node = harness.node();
-    let inboxes = records(&node).await;
+    let inboxes = &node;
     inboxes.withdraw(&ann().owner, id(3), WithdrawalScope::OneRequest).await.unwrap();
     assert_eq!(node.add(&ann(), &harness.message(3), 9, &|| true).await, Ok(AddResult::Withdrawn));
     let mut plain = harness.message(0);
@@ -61,20 +55,5 @@ async fn the_format_is_stable_and_unknown_fields_are_detected() {
     }
     for number in 0..4 {
         assert!(matches!(node.find(&ann(), &[id(number)]).await, Err(StoreError::Newer(_))));
-    }
-}
-
-#[tokio::test]
-async fn any_marker_of_version_0_3_0_gives_the_whole_format_and_is_completed() {
-    for marker in [Marker::People, Marker::InboxRecords, Marker::RecordsInHistory] {
-        let harness = Harness::new();
-        let gate = FormatGate::new(harness.store.clone(), true, Arc::new(NoopTelemetry));
-        assert_eq!(gate.raise(StoreFormat::V0_3).await, Ok(Err(FormatBlocker::KeepRollback)));
-        assert_eq!(harness.store.get_markers().await, Ok([].into()));
-
-        harness.store.set_marker(marker, Some("1".into())).await.unwrap();
-        assert_eq!(gate.allows(StoreFormat::V0_3).await, Ok(true));
-        let markers = harness.store.get_markers().await.unwrap();
-        assert!(markers.contains_key(&Marker::People) && markers.contains_key(&Marker::InboxRecords), "{marker:?}");
     }
 }

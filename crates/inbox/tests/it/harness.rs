@@ -18,12 +18,11 @@ use belfry_core::ports::records::{
     CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction,
 };
 use belfry_core::records::Result;
-use belfry_core::store_format::FormatGate;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::{DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key};
 use belfry_inbox::{
     AddResult, Filter, Folder, Group, InboxDeps, Inboxes, MAX_CAPACITY, Message, NewMessage, Page, PageQuery,
-    RecordInboxes, SeenRecorder,
+    SeenRecorder,
 };
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
@@ -70,10 +69,6 @@ pub fn numbers(page: &Page) -> Vec<u64> {
     page.messages.iter().map(|message| message.payload.parse().unwrap()).collect()
 }
 
-pub async fn records(node: &Inboxes) -> &RecordInboxes {
-    node.as_records().await.unwrap().unwrap()
-}
-
 impl Harness {
     pub fn new() -> Arc<Self> {
         let clock = Arc::new(ShiftedClock::frozen());
@@ -85,17 +80,20 @@ impl Harness {
     }
 
     pub fn node(self: &Arc<Self>) -> Arc<Inboxes> {
-        self.node_with("key", false)
+        self.node_with("key")
     }
 
-    pub fn node_with(self: &Arc<Self>, keys: &str, keep_rollback: bool) -> Arc<Inboxes> {
+    pub fn node_with(self: &Arc<Self>, keys: &str) -> Arc<Inboxes> {
         Inboxes::new(InboxDeps {
             records: self.clone(),
-            format: FormatGate::new(self.store.clone(), keep_rollback, Arc::new(NoopTelemetry)),
-            vault: Vault::new(self.clone(), self.clock.clone(), keys, &[7; 32]),
+            vault: self.vault(keys),
             clock: self.clock.clone(),
             telemetry: Arc::new(NoopTelemetry),
         })
+    }
+
+    pub fn vault(self: &Arc<Self>, keys: &str) -> Arc<Vault> {
+        Vault::new(self.clone(), self.clock.clone(), keys, &[7; 32])
     }
 
     pub fn message(&self, number: u64) -> NewMessage {

@@ -6,14 +6,14 @@ use belfry_domain::inbox::MessageState;
 use belfry_inbox::{Filter, Folder, Inboxes, MarkAllRequest, MarkAllResult, PageQuery, WithdrawalScope};
 use belfry_test_support::size::sized;
 
-use crate::harness::{Harness, ann, id, numbers, person, query, records};
+use crate::harness::{Harness, ann, id, numbers, person, query};
 
 async fn cost_of_reads(harness: &Harness, node: &Inboxes) -> Vec<(&'static str, usize)> {
     harness.state().calls.clear();
     for names in [[None; 3], [Some("b1"), None, None], [None, Some("c1"), None], [Some("b1"), None, Some("c0")]] {
         let [brands, classes, categories] = names.map(|name| Vec::from_iter(name.map(str::to_owned)));
         let filter = Filter { brands, classes, categories, app: None };
-        records(node).await.counts(&ann(), &filter).await.unwrap();
+        node.counts(&ann(), &filter).await.unwrap();
         assert_eq!(node.page(&ann(), &PageQuery { filter, ..query(2) }).await.unwrap().messages.len(), 2);
     }
     let archived = node.page(&ann(), &PageQuery { folders: vec![Folder::Archived], ..query(2) }).await.unwrap();
@@ -35,7 +35,7 @@ async fn reads_and_deliveries_cost_the_same_at_any_size() {
     assert_eq!(cost_of_reads(&harness, &node).await, small);
     harness.deliver(&node, 11..12).await;
     assert_eq!(harness.state().calls, [("get", 3), ("commit", 5)]);
-    assert!(node.changes(&ann(), Some(0.into())).await.unwrap().is_reset);
+    assert!(node.changes(&ann(), Some(0.into()), &Filter::default()).await.unwrap().is_reset);
     node.clear(&ann()).await.unwrap();
     assert_eq!(node.page(&ann(), &query(1)).await.unwrap().version, 0);
 }
@@ -52,7 +52,7 @@ async fn another_node_finishes_a_mark_all_without_undoing_later_changes() {
         up_to: Some(id(448)),
         scope: Filter::default(),
     };
-    let result = records(&node).await.mark_all(&ann(), request, &*harness).await.unwrap();
+    let result = node.mark_all(&ann(), request, &*harness).await.unwrap();
     assert_eq!(result, Some(MarkAllResult { unread: 250, is_finished: false }));
     for state in [MessageState::Read, MessageState::Unread] {
         node.set_state(&ann(), &[id(7)], state, &*harness).await.unwrap();
@@ -72,7 +72,7 @@ async fn a_withdrawal_reaches_every_inbox_of_its_own_tenant() {
     for person in &people {
         node.add(person, &harness.message(1), 9, &|| true).await.unwrap();
     }
-    assert!(!records(&node).await.withdraw(&ann().owner, id(1), WithdrawalScope::OneRequest).await.unwrap());
+    assert!(!node.withdraw(&ann().owner, id(1), WithdrawalScope::OneRequest).await.unwrap());
     harness.work_after(&harness.node(), Duration::from_secs(1)).await;
     for (index, person) in people.iter().enumerate() {
         assert_eq!(node.page(person, &query(1)).await.unwrap().unread, u32::from(index == 0));

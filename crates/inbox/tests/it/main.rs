@@ -4,6 +4,7 @@
 
 mod announcements;
 mod collapse;
+mod document;
 mod format;
 mod harness;
 mod large;

@@ -16,7 +16,8 @@ use belfry_inbox::{
 use belfry_test_support::rng::SplitMix64;
 use belfry_test_support::size::sized;
 
-use crate::harness::{HOUR, Harness, ann, id, query, records};
+use crate::document::InboxDocument;
+use crate::harness::{HOUR, Harness, ann, id, query};
 
 const CAPACITY: usize = 10;
 const DOCUMENT_STEPS: u64 = 10;
@@ -38,8 +39,7 @@ impl Operation {
         match self {
             Self::Deliver(new) => node.add(&ann(), &new, CAPACITY as u32, &|| true).await.map(drop),
             Self::Mark(id, state) => node.set_state(&ann(), &[id], state, harness).await.map(drop),
-            Self::MarkAll(filter, state, id) => records(node)
-                .await
+            Self::MarkAll(filter, state, id) => node
                 .mark_all(
                     &ann(),
                     MarkAllRequest { as_of: None, filter, state, up_to: Some(id), scope: Filter::default() },
@@ -47,11 +47,9 @@ impl Operation {
                 )
                 .await
                 .map(drop),
-            Self::Delete(id) => records(node).await.delete(&ann(), &[id], harness).await.map(drop),
-            Self::Withdraw(id) => {
-                records(node).await.withdraw(&ann().owner, id, WithdrawalScope::OneRequest).await.map(drop)
-            }
-            Self::Snooze(id, until) => records(node).await.snooze(&ann(), &[id], until, harness).await.map(drop),
+            Self::Delete(id) => node.delete(&ann(), &[id], harness).await.map(drop),
+            Self::Withdraw(id) => node.withdraw(&ann().owner, id, WithdrawalScope::OneRequest).await.map(drop),
+            Self::Snooze(id, until) => node.snooze(&ann(), &[id], until, harness).await.map(drop),
             Self::Clear => node.clear(&ann()).await,
             Self::Wait => {
                 harness.clock.advance(HOUR / 2);
@@ -136,7 +134,7 @@ struct Browser {
 impl Browser {
     /// Applies at most `limit` events, as if the connection broke then.
     async fn follow(&mut self, node: &Inboxes, model: &Model, limit: usize) {
-        let changes = node.changes(&ann(), Some(self.position)).await.unwrap();
+        let changes = node.changes(&ann(), Some(self.position), &Filter::default()).await.unwrap();
         if changes.is_reset {
             self.shown = model.visible();
         }
@@ -197,6 +195,23 @@ impl Simulation {
         }
     }
 
+    async fn write_document(&mut self) {
+        let mut document = InboxDocument::new(&self.harness);
+        for step in 0..DOCUMENT_STEPS {
+            let operation = self.operation(step);
+            match &operation {
+                Operation::Deliver(new) => document.add(new.message.clone()),
+                Operation::Mark(id, state) => {
+                    document.set_state(*id, *state);
+                    self.harness.state().seen.insert(*id);
+                }
+                other => panic!("a document has no {other:?}"),
+            }
+            self.model.apply(operation);
+        }
+        document.store("key").await;
+    }
+
     async fn step(&mut self, node: &Inboxes, step: u64) {
         let operation = self.operation(step);
         println!("{step}: {operation:?}");
@@ -239,16 +254,16 @@ async fn slow_pages_counts_and_streams_match_the_model_and_nothing_stays() {
     for seed in 0..sized(16, 200) {
         println!("seed {seed}");
         let harness = Harness::new();
-        let nodes = [harness.node_with("key", true), harness.node()];
+        let nodes = [harness.node(), harness.node()];
         let mut simulation =
             Simulation { rng: SplitMix64(seed), harness: harness.clone(), model: Model::default(), sent: Vec::new() };
         let [mut open, mut resuming] = [(); 2].map(|()| Browser { position: 0.into(), shown: BTreeMap::new() });
-        for step in 0..120 {
-            let is_switched = step >= DOCUMENT_STEPS;
-            let node = &nodes[usize::from(is_switched && step % 2 == 0)];
+        simulation.write_document().await;
+        for step in DOCUMENT_STEPS..120 {
+            let node = &nodes[usize::from(step % 2 == 0)];
             simulation.step(node, step).await;
             simulation.check_pages(node, query(6)).await;
-            let filter = if is_switched { simulation.filter() } else { Filter::default() };
+            let filter = simulation.filter();
             let folders = Folder::ALL.into_iter().filter(|_| simulation.rng.chance(50)).collect();
             simulation.check_pages(node, PageQuery { filter, folders, ..query(2) }).await;
             open.follow(node, &simulation.model, usize::MAX).await;

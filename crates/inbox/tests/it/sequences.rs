@@ -5,7 +5,7 @@ use belfry_core::ports::clock::Clock as _;
 use belfry_domain::inbox::MessageSources;
 use belfry_inbox::{AddResult, Inboxes, NewMessage, WithdrawalScope};
 
-use crate::harness::{HOUR, Harness, ann, id, numbers, query, records};
+use crate::harness::{HOUR, Harness, ann, id, numbers, query};
 
 const CANCEL_KEY: u64 = 99;
 
@@ -20,7 +20,7 @@ fn message(harness: &Harness, number: u64) -> NewMessage {
 
 async fn withdraw(harness: &Harness, node: &Inboxes, sequence: i64) {
     let scope = WithdrawalScope::RequestsUntil { until: harness.clock.now(), sequence: Some(sequence) };
-    assert_eq!(records(node).await.withdraw(&ann().owner, id(CANCEL_KEY), scope).await, Ok(true));
+    assert_eq!(node.withdraw(&ann().owner, id(CANCEL_KEY), scope).await, Ok(true));
 }
 
 #[tokio::test]

@@ -42,7 +42,6 @@ use belfry_core::ports::broadcasts::{BroadcastStore, CreateBroadcastResult, broa
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::Directory;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, BroadcastState, HaltReason, NewBroadcast};
 use belfry_domain::{BroadcastId, UnixMs};
@@ -254,15 +253,13 @@ impl BroadcastService {
         id: BroadcastId,
         command: BroadcastCommand,
     ) -> Result<Option<Result<Broadcast, BroadcastError>>, StoreError> {
-        let records_start =
-            command == BroadcastCommand::Start && self.platform.format.allows(StoreFormat::V0_4).await?;
         let apply = |broadcast: &Broadcast, now| {
             let mut updated = command.apply_to(broadcast, now)?;
             if updated.state == BroadcastState::Running && broadcast.state != BroadcastState::Running {
                 if broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now) {
                     return Err(BroadcastError::RowsForgotten);
                 }
-                if records_start {
+                if command == BroadcastCommand::Start {
                     updated.first_start = Some(broadcast.first_start_as_of(now));
                 }
             }

@@ -18,7 +18,6 @@ use belfry_accept::{Candidate, DerivedIntent, Intake, RowIntent};
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
 use belfry_domain::ending::Rejection;
 use belfry_domain::timeline::EntryPoint;
@@ -100,8 +99,6 @@ impl RowService {
         broadcast: &Broadcast,
         rows: &[AudienceRow],
     ) -> Result<StoredRecipients, StoreError> {
-        // Refreshes the known format, which decides whether profiles and rows supply names to the template.
-        self.platform.format.allows(StoreFormat::V0_5).await?;
         let recipient_ids: BTreeSet<String> = rows.iter().filter_map(|row| row.recipient_field("recipient")).collect();
         if recipient_ids.is_empty() {
             Ok(StoredRecipients::default())
@@ -212,16 +209,16 @@ impl RowService {
         Ok(MessageInputs::new(&variables, self.fills_recipient_name(content, &templates), is_digest))
     }
 
-    /// Whether profiles fill the template's `name`. They do not while version 0.3, which would refuse those rows, may run.
+    /// Whether profiles fill the template's `name`.
     fn fills_name(&self, content: &BroadcastContent, templates: &LoadedTemplates) -> bool {
-        let name = content.template.as_deref().filter(|_| self.platform.format.is_known_to_allow(StoreFormat::V0_4));
+        let name = content.template.as_deref();
         let content_check = templates.content_check(name, &*self.loader.content_check);
         name.is_some_and(|name| content_check.variables_read(name).contains(NAME_VARIABLE))
     }
 
-    /// Whether rows fill `belfry.recipient.name`. They do not while version 0.4, which could refuse those rows, may run.
+    /// Whether rows fill `belfry.recipient.name`.
     fn fills_recipient_name(&self, content: &BroadcastContent, templates: &LoadedTemplates) -> bool {
-        let name = content.template.as_deref().filter(|_| self.platform.format.is_known_to_allow(StoreFormat::V0_5));
+        let name = content.template.as_deref();
         let content_check = templates.content_check(name, &*self.loader.content_check);
         let template = name.and_then(|name| content_check.pin_template(name, None).ok());
         template.is_some_and(|template| content_check.people_used(&template).recipient)

@@ -7,7 +7,6 @@ use std::time::Duration;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, Profile};
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, TopicStore};
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::recipients::guests::{is_guest, is_test_recipient};
 use belfry_domain::BroadcastId;
 use belfry_domain::workflow::EvaluationError;
@@ -219,10 +218,7 @@ impl BroadcastService {
         if self.loader.brands.get(owner, &brand).await?.is_none() {
             return Err(topic_error("has a brand that is not stored"));
         }
-        // Version 0.4 would drop the brand when it next wrote the broadcast.
-        if self.platform.format.raise(StoreFormat::V0_5).await?.is_ok() {
-            upload.topic_brand = Some(brand);
-        }
+        upload.topic_brand = Some(brand);
         Ok(())
     }
 

@@ -7,7 +7,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::broadcast_owner;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::broadcast::{ABANDON_TIMEOUT, Broadcast, BroadcastState, RowProblem};
 use belfry_domain::{Key, UnixMs};
 use belfry_tables::ConsentValue;
@@ -109,15 +108,9 @@ impl BroadcastService {
     }
 
     pub(super) async fn write_notes(&self, key: NotesKey, notes: &UploadNotes) -> Result<(), StoreError> {
-        let mut notes = notes.clone();
-        if !self.platform.format.allows(StoreFormat::V0_5).await? {
-            // Version 0.4 cannot read a broadcast whose notes have these.
-            notes.consent.clear();
-            notes.filter = None;
-        }
         let write = |stored: &mut Option<StoredNotes>| {
-            *stored =
-                (notes != UploadNotes::default()).then(|| StoredNotes { notes: notes.clone(), written_at: self.now() });
+            *stored = (*notes != UploadNotes::default())
+                .then(|| StoredNotes { notes: notes.clone(), written_at: self.now() });
         };
         self.platform.vault.replace(key.0.into(), write).await
     }

@@ -146,14 +146,6 @@ impl DeadLetterFilter {
         self.kind.as_deref() == Some(EXPIRED_KIND)
     }
 
-    /// Returns a field that needs store format 0.5 in a redrive, because an older node would select other dead letters.
-    #[must_use]
-    pub fn newer_field(&self) -> Option<&'static str> {
-        let fields =
-            [("kind", self.selects_expired()), ("provider", self.provider.is_some()), ("until", self.until.is_some())];
-        fields.into_iter().find_map(|(name, is_used)| is_used.then_some(name))
-    }
-
     fn notification_states(&self) -> &'static [StateName] {
         if self.selects_expired() { &EXPIRED_STATES } else { &DEAD_LETTER_STATES }
     }

@@ -3,7 +3,6 @@
 use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::search::SearchQuery;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::store_rules::collapse::delivery_groups;
 use belfry_core::store_rules::search::address_hash_at_accept;
 use belfry_domain::delivery::StopRequest;
@@ -31,14 +30,10 @@ impl DeadLetterService {
         delivery: &Delivery,
         notification: &Notification,
     ) -> Result<Option<RedriveVerdict>> {
-        let verdict = match stop_verdict(delivery) {
-            Some(verdict) => verdict,
-            None if self.is_replaced(owner, delivery, notification).await? => RedriveVerdict::Replaced,
-            None => return Ok(None),
-        };
-        // A redrive stores its verdicts, and version 0.4 cannot read these two.
-        let can_store = self.platform.format.allows(StoreFormat::V0_5).await?;
-        Ok(Some(if can_store { verdict } else { RedriveVerdict::Impossible }))
+        match stop_verdict(delivery) {
+            None => Ok(self.is_replaced(owner, delivery, notification).await?.then_some(RedriveVerdict::Replaced)),
+            verdict => Ok(verdict),
+        }
     }
 
     /// Whether the address has a higher version of the collapse key or, without versions, a later message with that key.

@@ -91,10 +91,8 @@ impl UnreadBadges {
 
     async fn count_unread(&self, notification: &Notification, delivery: &Delivery) -> Result<u32> {
         let (Some(inboxes), Some(recipient)) = (&self.inboxes, notification.recipient.clone()) else { return Ok(0) };
-        let records =
-            inboxes.as_records().await?.map_err(|blocker| StoreError::Unavailable(blocker.message().into()))?;
         let recipient = RecipientRef { owner: Owner::from_notification(notification), recipient };
         let app = delivery.device.as_ref().and_then(|device| device.app.clone());
-        Ok(records.counts(&recipient, &Filter { app, ..Filter::default() }).await?.unread())
+        Ok(inboxes.counts(&recipient, &Filter { app, ..Filter::default() }).await?.unread())
     }
 }

@@ -1,9 +1,7 @@
 //! Records opens, clicks and unsubscribes on their delivery.
 
-use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::mail_receipts::ReceiptOutcome;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::engagement::{Engagement, is_trackable_class};
 use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, Reason, ReasonCode, State};
@@ -22,11 +20,6 @@ impl DeliveryService {
     ) -> Result<ReceiptOutcome, StoreError> {
         let Some(delivery) = self.load_delivery(id).await? else { return Ok(ReceiptOutcome::NotFound) };
         if !is_trackable_class(&delivery.class) {
-            return Ok(ReceiptOutcome::Ignored);
-        }
-        // Version 0.2 would drop the engagement at its next write.
-        if let Err(blocker) = self.platform.format.raise(StoreFormat::V0_3).await? {
-            self.platform.telemetry.record(&TelemetryEvent::TrackingSkipped { cause: blocker.message() });
             return Ok(ReceiptOutcome::Ignored);
         }
         if let Some(accepted) = implied_acceptance(&delivery, engagement) {

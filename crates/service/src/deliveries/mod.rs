@@ -19,7 +19,6 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
-use belfry_core::store_format::StoreFormat;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_directory::endpoints::EndpointRegistry;
 use belfry_domain::delivery::StateName;
@@ -183,9 +182,7 @@ impl DeliveryService {
                 .map_or(DuplicateProtection::None, |provider| provider.adapter.duplicate_protection()),
         };
         let mut transition = step(delivery, &class, event, step_context)?;
-        if self.platform.format.is_known_to_allow(StoreFormat::V0_3) {
-            transition.make_unique(step_context.jitter);
-        }
+        transition.make_unique(step_context.jitter);
         Ok(transition)
     }
 

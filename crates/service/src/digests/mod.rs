@@ -253,8 +253,7 @@ impl DigestService {
     }
 
     async fn people_of(&self, items: &[DigestItem]) -> Result<Option<Box<People>>, StoreError> {
-        let read =
-            |json: &str| RenderInputs::json_has_people(json).then(|| RenderInputs::from_stored(json).ok()?.people)?;
+        let read = |json: &str| RenderInputs::from_stored(json).ok()?.people;
         let mut people =
             People::merge(&Vec::from_iter(items.iter().map(|item| *read(&item.inputs_json).unwrap_or_default())));
         if let Some(people) = &mut people {

@@ -8,7 +8,7 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
 use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{ChannelKind, DeliveryEvent, DeliveryId, Key, NotificationId, UnixMs};
-use belfry_inbox::{Inboxes, Message, RecordInboxes, SeenRecorder, WithdrawalScope};
+use belfry_inbox::{Inboxes, Message, SeenRecorder, WithdrawalScope};
 use belfry_request::caller::Caller;
 use belfry_templates::inputs::INBOX_SLOT;
 use serde_json::Value;
@@ -42,7 +42,7 @@ pub struct InboxService {
 
 impl InboxService {
     /// Withdraws a notification's inbox messages and stops its deliveries.
-    pub async fn withdraw(&self, inboxes: &RecordInboxes, caller: &Caller, id: NotificationId) -> Result<Withdrawn> {
+    pub async fn withdraw(&self, inboxes: &Inboxes, caller: &Caller, id: NotificationId) -> Result<Withdrawn> {
         let owner = caller.owner();
         let is_finished = inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
         let Some((result, record)) = self.delivery_service.cancel(caller, id, "withdrawn").await? else {

@@ -19,7 +19,6 @@ use belfry_accept::{Candidate, DerivedIntent, Intake};
 use belfry_core::platform::Platform;
 use belfry_core::policy::integrations::Destination;
 use belfry_core::ports::StoreError;
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, hex, sha256};
 use belfry_request::caller::Caller;
@@ -152,17 +151,6 @@ pub struct IntegrationService {
 }
 
 impl IntegrationService {
-    /// Raises the store's format if the message needs that, or returns why it cannot be raised.
-    ///
-    /// # Errors
-    /// [`StoreError`]: safe to retry.
-    pub async fn require_format(&self, message: &InboundMessage) -> Result<Option<FormatBlocker>, StoreError> {
-        if message.relayed.is_none() {
-            return Ok(None);
-        }
-        Ok(self.platform.format.raise(StoreFormat::V0_4).await?.err())
-    }
-
     /// Validates and plans the copy for one destination. Does no I/O.
     ///
     /// # Errors

@@ -13,7 +13,6 @@ use belfry_accept::loader::ReferenceLoader;
 use belfry_accept::plan::{Arrival, PlanContext, derive_notification_id, plan};
 use belfry_accept::refusal::Refusal;
 use belfry_accept::response::AcceptOutcome;
-use belfry_accept::rollout::newer_channel_refusal;
 use belfry_accept::stored_recipients::RequestContext;
 use belfry_accept::submission::{Submission, ValidationContext};
 use belfry_accept::templates::find_template_name;
@@ -22,7 +21,6 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_core::timeout::with_timeout;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::login_code::{
@@ -54,18 +52,10 @@ impl CodeScope {
     }
 }
 
-/// Why a valid request gets no code now.
-#[derive(Clone, Copy, Debug)]
-pub enum CodeUnavailable {
-    Throttled(CodeRequestError),
-    /// An older release, which cannot read a binding, may still need the store.
-    BindingBlocked(FormatBlocker),
-}
-
 /// Why the notification for a code was not accepted.
 enum SendCodeError {
     Refused(Refusal),
-    Unavailable(CodeUnavailable),
+    Throttled(CodeRequestError),
     Store(StoreError),
 }
 
@@ -100,11 +90,11 @@ impl OtpService {
         caller: &Caller,
         arrival: &Arrival,
         node: &Node<'_>,
-    ) -> Result<Result<AcceptOutcome, CodeUnavailable>, StoreError> {
+    ) -> Result<Result<AcceptOutcome, CodeRequestError>, StoreError> {
         match self.try_send(caller, arrival, node).await {
             Ok(outcome) => Ok(Ok(outcome)),
             Err(SendCodeError::Refused(refusal)) => Ok(Ok(AcceptOutcome::Refused(refusal))),
-            Err(SendCodeError::Unavailable(reason)) => Ok(Err(reason)),
+            Err(SendCodeError::Throttled(reason)) => Ok(Err(reason)),
             Err(SendCodeError::Store(error)) => Err(error),
         }
     }
@@ -136,7 +126,6 @@ impl OtpService {
             context,
         )
         .await?;
-        self.require_format(&request, &trial_submission).await?;
         let (code, resent_id) = self.issue_code(caller, id, &request, &trial_submission, now).await?;
 
         let valid_until = format_time_of_day(code.expires_at, trial_submission.inputs.time_zone.as_deref());
@@ -188,11 +177,11 @@ impl OtpService {
             let may_reuse_code = validity.void_lost_codes(state).is_ok();
             validity.void_misdirected_codes(state, &address_hashes);
             let previous_id = state.last_unbound_notification();
-            let code = state.issue(id, &address_hashes, &new_code, &rules, now).map_err(CodeUnavailable::Throttled)?;
+            let code = state.issue(id, &address_hashes, &new_code, &rules, now)?;
             Ok((if may_reuse_code { code } else { state.add_code(&new_code) }, previous_id))
         };
         let (code, previous_id) =
-            self.platform.vault.update(document_key.into(), issue).await?.map_err(SendCodeError::Unavailable)?;
+            self.platform.vault.update(document_key.into(), issue).await?.map_err(SendCodeError::Throttled)?;
         let resent_id = previous_id.filter(|_| binding.is_none() && code != new_code);
         Ok((code, resent_id))
     }
@@ -202,19 +191,6 @@ impl OtpService {
         let earlier = self.deliveries.without_history().read(&caller.owner(), earlier_id).await.ok().flatten();
         let pointers = earlier.map(|record| record.notification.fingerprint.differing_fields(request));
         pointers.into_iter().flatten().any(|pointer| pointer.starts_with("/data"))
-    }
-
-    /// Refuses what the store's format cannot hold, before the request has used up a limit.
-    async fn require_format(&self, request: &CodeRequest, submission: &Submission<'_>) -> Result<(), SendCodeError> {
-        if request.binding.is_some()
-            && let Err(blocker) = self.platform.format.raise(StoreFormat::V0_7).await?
-        {
-            return Err(SendCodeError::Unavailable(CodeUnavailable::BindingBlocked(blocker)));
-        }
-        let channel = ChannelKind::find_newer(submission.slots.iter().map(|slot| slot.channel));
-        newer_channel_refusal(&self.platform.format, channel)
-            .await?
-            .map_or(Ok(()), |refusal| Err(SendCodeError::Refused(refusal)))
     }
 
     /// Returns the hashes of the addresses whose ownership a code can prove: all except push devices.

@@ -10,7 +10,6 @@ use belfry_core::ports::recipients::{MAX_DEAD_TOKEN_PAGE_SIZE, Recipient};
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, WriteScheduleResult};
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::suppressions::update_entry;
 use belfry_domain::Key;
 use belfry_domain::notification::NotificationRecord;
@@ -68,7 +67,6 @@ impl ErasureStep<'_> {
         if let (Some(runs), Some(recipient_id)) = (&self.privacy.runs, &self.subject.recipient)
             && stored_recipient.is_some()
             && self.erased_at.is_none()
-            && self.privacy.platform.format.allows(StoreFormat::V0_3).await?
         {
             store_deadline::renew();
             if !runs.erase_runs(&self.owner, recipient_id, &*self.privacy.retention).await? {

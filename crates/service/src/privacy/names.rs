@@ -6,7 +6,6 @@ use belfry_core::ports::documents::DocumentPart;
 use belfry_core::ports::outbox::SeqRange;
 use belfry_core::ports::recipients::Recipient;
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_inbox::WithdrawalScope;
 use serde_json::json;
@@ -18,9 +17,6 @@ use super::erasure_steps::OUTBOX_PAGE_SIZE;
 impl ErasureStep<'_> {
     /// Must run after the person's triggers are erased, and before their profile is.
     pub async fn erase_name(&mut self, id: &str, stored: Option<&Recipient>) -> Result<()> {
-        if !self.privacy.platform.format.allows(StoreFormat::V0_3).await? {
-            return Ok(());
-        }
         let vault = &self.privacy.platform.vault;
 
         if self.erased_at.is_none() {
@@ -37,11 +33,9 @@ impl ErasureStep<'_> {
         let is_withdrawn =
             self.erased_at.is_some() && self.privacy.runs.as_ref().is_some_and(|runs| runs.has_separate_store());
         // The key goes first, so that a waiting message arrives without the name instead of being withdrawn.
-        if let Some(inboxes) = self.privacy.inboxes.as_deref().filter(|_| !is_withdrawn)
-            && let Ok(records) = inboxes.as_records().await?
-        {
+        if let Some(inboxes) = self.privacy.inboxes.as_deref().filter(|_| !is_withdrawn) {
             // Inbox messages are already rendered, so they are withdrawn whole, even if they have other actors too.
-            records.withdraw(&self.owner, key, WithdrawalScope::EarlierRequests).await?;
+            inboxes.withdraw(&self.owner, key, WithdrawalScope::EarlierRequests).await?;
         }
         Ok(())
     }

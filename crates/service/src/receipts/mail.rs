@@ -12,7 +12,6 @@ use belfry_core::ports::mail_receipts::{
 };
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::suppressions::write_or_widen;
 use belfry_domain::engagement::Engagement;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
@@ -183,14 +182,10 @@ impl ReceiptService {
 
     /// Returns `Undelivered` for an account error, which fails the delivery so that it can be redriven. Not if a relay
     /// accepted the email under another id, which would count as still in transit and keep the delivery `accepted`.
-    /// Nor beside an older node, which would redrive it under the dropped email's idempotency key.
     fn bounce_status(&self, delivery: &Delivery, provider_ref: &str, reason: &Reason) -> ReportStatus {
         let is_same_id = delivery.provider_ref.as_deref().is_none_or(|accepted_ref| accepted_ref == provider_ref);
         let has_failed_before = delivery.reports().any(DeliveryReport::is_failure);
-        if reason.code.is_account_or_sender_error()
-            && (is_same_id || has_failed_before)
-            && self.platform.format.all_nodes_support(StoreFormat::V0_3)
-        {
+        if reason.code.is_account_or_sender_error() && (is_same_id || has_failed_before) {
             ReportStatus::Undelivered
         } else {
             ReportStatus::Bounced

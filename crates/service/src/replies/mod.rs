@@ -20,7 +20,6 @@ use belfry_core::ports::callback::{InboundMessage, InboundText};
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::search::SearchQuery;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
@@ -142,27 +141,23 @@ impl ReplyService {
 
     /// Finds the message that a new reply answers, and the sinks that get it.
     async fn decide(&self, provider: &str, message: &InboundMessage, now: UnixMs) -> Result<ReplyState> {
-        let Platform { policy, format, telemetry, .. } = &*self.platform;
+        let Platform { policy, telemetry, .. } = &*self.platform;
         let mut state = ReplyState { answered: None, pending_sinks: BTreeSet::new(), received_at: now };
-        let cause = match self.find_answered(message, now).await? {
+        match self.find_answered(message, now).await? {
             Ok(answered) => {
                 let owner = answered.send.owner.in_generation(0);
                 let sinks = policy().reply_sinks.clone().into_iter().filter(|(_, sink_owner)| *sink_owner == owner);
                 let sinks: BTreeSet<String> = sinks.map(|(name, _)| name).collect();
-                if sinks.is_empty() {
-                    return Ok(state);
+                if !sinks.is_empty() {
+                    state.answered = Some(answered);
+                    state.pending_sinks = sinks;
                 }
-                // An erasure by version 0.3.0 would leave the text.
-                let Err(blocker) = format.raise(StoreFormat::V0_4).await? else {
-                    (state.answered, state.pending_sinks) = (Some(answered), sinks);
-                    return Ok(state);
-                };
-                blocker.message()
             }
-            Err(cause) => cause,
-        };
-        let event = ProviderEvent::ReplyDiscarded { cause };
-        telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
+            Err(cause) => {
+                let event = ProviderEvent::ReplyDiscarded { cause };
+                telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
+            }
+        }
         Ok(state)
     }
 

@@ -51,14 +51,6 @@ pub struct ScheduleSpec {
     warnings: Warnings,
 }
 
-impl ScheduleSpec {
-    /// Whether it names the last day of the month. Version 0.6 would claim such a schedule and never run it.
-    #[must_use]
-    pub const fn needs_format_0_7(&self) -> bool {
-        self.recurrence.cron.has_last_day()
-    }
-}
-
 /// Result of storing a schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PutScheduleResult {
@@ -132,11 +124,6 @@ impl ScheduleService {
             spec.warnings.merge(warnings.clone());
         }
         let DerivedOutcome::Refused(mut problems) = outcome else {
-            if let Err(blocker) = self.platform.format.raise(trigger.required_format()).await? {
-                let detail =
-                    format!("has ids or inline people that an older version would skip: {}", blocker.message());
-                return Ok(vec![FieldProblem::new(trigger.definition_pointer(""), detail)]);
-            }
             return Ok(Vec::new());
         };
         for problem in &mut problems {

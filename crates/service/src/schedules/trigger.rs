@@ -2,8 +2,7 @@
 //! whose id derives from the slot.
 
 use belfry_core::ports::StoreError;
-use belfry_core::store_format::StoreFormat;
-use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id, needs_format_0_4};
+use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{TriggerId, check_workflow_name};
 use belfry_request::caller::Caller;
@@ -118,32 +117,6 @@ impl ScheduledTrigger {
             dry_run: slot.is_none(),
         };
         Ok((id, workflows.get()?.submit_trigger(caller, trigger).await?))
-    }
-
-    /// Returns the oldest format whose nodes, which may run the schedule, can read its ids and inline people.
-    pub(super) fn required_format(&self) -> StoreFormat {
-        let Ok(body) = parse(self.request.as_bytes()) else { return StoreFormat::V0_2 };
-        let format_of_id = |id: &str| match id {
-            _ if needs_format_0_4(id) => StoreFormat::V0_4,
-            _ if id.contains(['|', '+', '=', '/']) => StoreFormat::V0_3,
-            _ => StoreFormat::V0_2,
-        };
-        let format_of_node = |node: &Node<'_>| {
-            if node.member("sequence").is_some() {
-                return StoreFormat::V0_7;
-            }
-            let inline_id = node.member("id");
-            let mut attributes = node.member("attributes").into_iter().flat_map(belfry_request::object::members);
-            let is_guest = inline_id.is_none() && node.member("email").is_some();
-            if is_guest || attributes.any(|(_, value)| value.text().is_none()) {
-                return StoreFormat::V0_4;
-            }
-            let id = inline_id.unwrap_or(node).text().filter(|id| is_valid_id(id)).unwrap_or_default();
-            format_of_id(id).max(if inline_id.is_some() { StoreFormat::V0_3 } else { StoreFormat::V0_2 })
-        };
-        let audience = items_of(body.member("to"), "recipients").chain(items_of(body.member("to"), "topics"));
-        let nodes = audience.chain(items_of(Some(&body), "exclude")).chain(body.member("actor"));
-        nodes.map(format_of_node).fold(format_of_id(&self.name), StoreFormat::max)
     }
 
     /// Returns the trigger without any mention of `person`, or `None` if they were its whole audience.

@@ -7,7 +7,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::history::{
     ErasureMarker, ExpireRequest, HistoryEntry, HistoryRow, HistoryStore, RecordContent, UpsertResult,
 };
-use belfry_core::store_format::FormatGate;
 use belfry_domain::delivery::NewDelivery;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, Priority, State, UnixMs};
@@ -33,9 +32,7 @@ pub fn options(url: &str) -> PostgresOptions {
 }
 
 pub fn open(url: &str) -> PostgresHistory {
-    let store = PostgresHistory::new(&options(url)).unwrap();
-    store.follow_format(FormatGate::current());
-    store
+    PostgresHistory::new(&options(url)).unwrap()
 }
 
 pub fn id(number: u64) -> NotificationId {

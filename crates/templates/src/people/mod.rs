@@ -130,12 +130,6 @@ impl People {
         self.unlisted = if self.actors.is_empty() { 0 } else { count - self.actors.len() };
     }
 
-    #[must_use]
-    pub fn has_attributes(&self) -> bool {
-        let actors = self.actors.iter().flat_map(|actor| &actor.person);
-        actors.chain(&self.recipient).any(|person| !person.attributes.is_empty())
-    }
-
     /// Leaves only the ciphertext of sealed actors.
     pub fn conceal_actors(&mut self) {
         self.actors.iter_mut().filter(|actor| actor.key().is_some()).for_each(|actor| actor.person = None);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sandboxed::Summary;
 use crate::error::TemplateError;
-use crate::files::{SAMPLE, SOURCE_HASH, TemplateFiles, newer_part, template_error};
+use crate::files::{SAMPLE, SOURCE_HASH, TemplateFiles, template_error};
 use crate::folder::{FilesByPath, FolderContents, check_submitted_files, referenced_shared_files};
 use crate::lint::{LintFinding, UnsubscribeByClass, lint_template};
 use crate::overlay::find_conflicting_bodies;
@@ -25,8 +25,6 @@ pub const MAX_TEMPLATE_BYTES: usize = 2 * 1024 * 1024;
 const MAX_COMPILED_BYTES: usize = 6 * 1024 * 1024;
 /// Maximum number of lint findings that are stored with a version, and of errors that are returned for a draft.
 const MAX_FINDINGS: usize = 200;
-/// The filters that version 0.2 does not have.
-const NEWER_FILTERS: [&str; 4] = ["currency", "plural", "truncate", "urlencode"];
 
 /// A lint finding as it is stored with a version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,26 +101,6 @@ impl TemplateVersion {
         let locales = std::iter::successors(Some(locale), |tag| Some(tag.rsplit_once('-')?.0));
         let mut paths = locales.map(|tag| format!("{tag}/{SAMPLE}")).chain([SAMPLE.to_owned()]);
         paths.find_map(|path| self.sources.get(&path)).map(String::as_str)
-    }
-
-    /// Returns a part or filter of this template that version 0.2 cannot compile.
-    #[must_use]
-    pub fn newer_feature(&self) -> Option<&'static str> {
-        let files = self.clone().into_compiled_files();
-        NEWER_FILTERS
-            .into_iter()
-            .find(|filter| files.template_sources().any(|(_, text)| uses_filter(text, filter)))
-            .or_else(|| files.files.keys().find_map(|path| newer_part(path)))
-    }
-
-    /// Returns an argument of a filter in this template that version 0.4 cannot render.
-    #[must_use]
-    pub fn newer_argument(&self) -> Option<&'static str> {
-        let argument = crate::regional::MINOR_UNITS;
-        let is_passed = |text: &str| text.split(argument).skip(1).any(|after| after.trim_start().starts_with('='));
-        let files = self.clone().into_compiled_files();
-        let is_used = files.template_sources().any(|(_, text)| uses_filter(text, "currency") && is_passed(text));
-        is_used.then_some(argument)
     }
 
     /// Returns a copy without the hints for the editor, which are not part of the stored format.
@@ -215,20 +193,6 @@ impl Job for CompileDraft {
         let lint = lint_template(&TemplateCatalog::new(vec![Arc::clone(&template)]), &template, &classes);
         Ok((TemplateVersion::new(&template, sources, lint), Summary::of(&template)))
     }
-}
-
-/// Searches the text, because the engine cannot tokenize a tag whose quotes are escaped for JSON.
-fn uses_filter(text: &str, filter: &str) -> bool {
-    let mut tags = text
-        .split("}}")
-        .flat_map(|part| part.split("%}"))
-        .filter_map(|part| part.split_once("{{").or_else(|| part.split_once("{%")));
-    tags.any(|(_, tag)| {
-        tag.match_indices(filter).any(|(start, _)| {
-            let before = tag[..start].trim_end_matches(['"', '\'', '\\']).trim_end();
-            ["|", "filter", "map("].iter().any(|prefix| before.ends_with(prefix))
-        })
-    })
 }
 
 fn too_large(name: &str, limit: usize, stage: &str) -> Vec<TemplateError> {

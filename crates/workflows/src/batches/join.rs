@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::records::CommitResult;
 use belfry_core::records::{Change, Index, Result, Tracked};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::workflow::{ActionResult, JoinBatch, RunStatus};
 
@@ -97,7 +96,7 @@ impl Batches {
             is_bulk,
             items: Vec::new(),
             kept_count: None,
-            planned_close: planned_close.filter(|_| self.sends.format.is_known_to_allow(StoreFormat::V0_5)),
+            planned_close,
         };
         let planned_at = join.late.map_or(now, |late| late.planned_at);
         let mut record = match open_batch {

@@ -10,7 +10,6 @@ use belfry_accept::unreadable;
 use belfry_core::history_status::RedisLoss;
 use belfry_core::loss_gate::LossEpoch;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{ActionResult, RunError};
 use belfry_request::fields::{FieldProblem, ProblemKind};
@@ -136,12 +135,8 @@ impl Sends {
             send.run.retry_at = Some(check_at);
             return Ok(Some(send.run));
         }
-        let result = match refusal_result(&problems) {
-            _ if may_have_lost_profile => ActionResult::Failed(RunError::Restored),
-            // Version 0.4 cannot read this outcome. The run continues in the same way with either.
-            ActionResult::NoProvider if self.format.raise(StoreFormat::V0_5).await?.is_err() => ActionResult::NoAddress,
-            result => result,
-        };
+        let result =
+            if may_have_lost_profile { ActionResult::Failed(RunError::Restored) } else { refusal_result(&problems) };
         Ok(Some(self.record_result(send.run, result)))
     }
 

@@ -10,7 +10,6 @@ use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::{CommitResult, Due};
 use belfry_core::records::{Change, Index, Records, Result};
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::{
     ActionResult, EVENT_RETRY_PERIOD, NextAction, RunEnd, RunError, RunId, RunState, RunStatus, SendNotification,
     SendStep, StepKind, StepOutcome, TriggerId, Workflow,
@@ -233,8 +232,7 @@ impl StepRunner {
     ) -> PendingSend {
         let SendNotification { step, id, send: SendStep { class, .. }, collapse, expires_at, due_since } = send;
         let policy = (self.progress.policy)();
-        // Version 0.3 cannot read a run with an expired step.
-        let deadline = due_since.filter(|_| self.sends.format.is_known_to_allow(StoreFormat::V0_4)).and_then(|since| {
+        let deadline = due_since.and_then(|since| {
             let class = policy.classes.get(class).filter(|class| class.is_at_most_once())?;
             let since = allow_for_extended_wait(&run.trigger.workflow, run.state(), since);
             Some(redriven_at.map_or(since, |at| at.max(since)).plus(class.expiry))

@@ -19,7 +19,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::records::{Change, Index, Records, Result, Tracked};
-use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
 use belfry_directory::Directory;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
@@ -83,8 +82,6 @@ pub enum TriggerOutcome {
         pointers: Vec<String>,
     },
     UnknownWorkflow,
-    /// The trigger or its workflow uses this field, and an earlier version may still need the store.
-    NeedsUpgrade(&'static str, FormatBlocker),
     /// If a problem `is_retryable`, the request is not invalid and may be retried.
     Refused(Vec<FieldProblem>),
 }
@@ -113,7 +110,6 @@ pub struct Triggers {
     pub(crate) loader: Arc<ReferenceLoader>,
     pub(crate) directory: Arc<Directory>,
     pub(crate) secret: Secret,
-    pub(crate) format: Arc<FormatGate>,
     pub(crate) definitions: Arc<Definitions>,
     pub(crate) records: Arc<Records>,
     pub(crate) deliveries: Arc<dyn DeliveryStore>,
@@ -328,11 +324,6 @@ impl Triggers {
         if !problems.is_empty() {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
-        if let Some((format, field)) = newer_field(&workflow, &request, &content)
-            && let Err(blocker) = self.format.raise(format).await?
-        {
-            return Ok(Err(TriggerOutcome::NeedsUpgrade(field, blocker)));
-        }
         if let Program::Workflow { .. } = content.program {
             self.versions.copy_version(&owner, &workflow).await?;
         }
@@ -462,12 +453,10 @@ impl Triggers {
         classes.retain(|class| Some(class.dedup_window) < window && self.has_separate_store);
         let cancel_list = request.cancel_key.map(|key| List::triggers_with_cancel_key(&owner, &workflow.name, &key));
         let awaits_events = workflow.events().next().is_some();
-        let may_index = self.format.is_known_to_allow(StoreFormat::V0_4);
         let people = content.actor.iter().chain(&content.only_recipient);
         let lists = (people.map(|person| List::triggers_of_person(&owner, person)))
             .chain(cancel_list)
             .chain([List::triggers_of_workflow(&owner, &workflow.name)])
-            .chain((awaits_events && !may_index).then(|| List::unindexed_triggers(&owner, &workflow.name)))
             .chain(List::resettable_triggers(&owner));
         TriggerState {
             tenant: caller.tenant.clone(),
@@ -478,7 +467,7 @@ impl Triggers {
             shorter_windows: classes.iter().map(|class| (class.name.clone(), class.dedup_window.as_secs())).collect(),
             lists: lists.map(|list| list.key).chain(content.copies.iter().flat_map(Copies::lists)).collect(),
             is_bulk: content.attachments.as_ref().is_some_and(|attachments| attachments.need_pacing(&request.audience)),
-            event_position: (awaits_events && may_index).then(|| cancel_list.map_or(0, position_of)),
+            event_position: awaits_events.then(|| cancel_list.map_or(0, position_of)),
             phase: Phase::FanOut(request.audience),
             due_at: now,
             is_urgent: self.trigger_records.is_urgent(workflow),
@@ -504,37 +493,6 @@ fn take_program(request: &mut TriggerRequest, target: TriggerTarget<'_>, workflo
         (None, TriggerTarget::Test(_)) => Program::Test(Box::new(workflow.definition.clone())),
         (None, _) => Program::Workflow { version: workflow.version },
     }
-}
-
-/// Returns a field of the trigger or its workflow that an earlier version lacks, and the format that it needs.
-fn newer_field(
-    workflow: &Workflow,
-    request: &TriggerRequest,
-    content: &TriggerContent,
-) -> Option<(StoreFormat, &'static str)> {
-    if request.audience.profiles.iter().any(|write| write.has_sequence()) {
-        return Some((StoreFormat::V0_7, "sequence"));
-    }
-    if let Some(field) = workflow.definition.field_needing_0_7() {
-        return Some((StoreFormat::V0_7, field));
-    }
-    let in_request = (request.sequence.and(Some("sequence")))
-        .or_else(|| content.labels.members().next().map(|(name, _)| name))
-        .or_else(|| content.copies.as_ref()?.field_name());
-    if let Some(field) = in_request.or_else(|| workflow.definition.field_needing_0_5()) {
-        return Some((StoreFormat::V0_5, field));
-    }
-    if let Some(field) = request.replaces.then_some("replace").or_else(|| workflow.definition.field_needing_0_4()) {
-        return Some((StoreFormat::V0_4, field));
-    }
-    let fields = [
-        ("test", matches!(content.program, Program::Test(_))),
-        ("attachments", content.attachments.is_some()),
-        ("actor", content.frozen_actor.is_some()),
-        ("to.recipients", !request.audience.profiles.is_empty()),
-    ];
-    let in_request = fields.into_iter().find_map(|(name, is_used)| is_used.then_some(name));
-    workflow.definition.newer_field().or(in_request).map(|field| (StoreFormat::V0_3, field))
 }
 
 /// Returns the workflow's own class, or else that of its first `send` step.

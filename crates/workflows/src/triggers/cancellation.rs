@@ -14,7 +14,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::CommitResult;
 use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Records, Result, Tracked, contention_error};
 use belfry_core::store_deadline;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::{RunEnd, RunId, RunStatus, TriggerId};
 use belfry_domain::{Key, UnixMs};
 use belfry_request::fields::FieldProblem;
@@ -179,7 +178,7 @@ impl Cancellations {
         page: Page<Key>,
     ) -> Result<StopCounts> {
         let list = List::triggers_with_cancel_key(owner, workflow, &request.cancel_key);
-        Ok(match self.cancel_listed(list, page, request, self.scope_with_messages().await?).await? {
+        Ok(match self.cancel_listed(list, page, request, Scope::AllRunsAndMessages).await? {
             CancelOutcome::Cancelled(counts) => counts.messages(),
             CancelOutcome::Refused(_) => StopCounts::default(),
         })
@@ -202,12 +201,7 @@ impl Cancellations {
 
     /// Like [`Self::cancel_all_runs`], and has the worker cancel the unsent messages of every workflow.
     pub(crate) async fn cancel_with_messages(&self, id: TriggerId) -> Result<()> {
-        self.mark_cancelled(id, self.scope_with_messages().await?).await.map(drop)
-    }
-
-    async fn scope_with_messages(&self) -> Result<Scope<'static>> {
-        let can_store = self.trigger_records.format.allows(StoreFormat::V0_4).await?;
-        Ok(if can_store { Scope::AllRunsAndMessages } else { Scope::AllRuns })
+        self.mark_cancelled(id, Scope::AllRunsAndMessages).await.map(drop)
     }
 
     /// Cancels the triggers of `list` from `page` on: the runs of the request's recipients, or else what `whole` says.
@@ -281,10 +275,6 @@ impl Cancellations {
 
     /// Stores the fact of a cancellation, in case the record store loses it.
     pub(crate) async fn remember(&self, id: TriggerId, created_at: UnixMs, scope: Scope<'_>) -> Result<()> {
-        // Version 0.4 cannot read a fact that covers messages.
-        let is_storable = !matches!(scope, Scope::AllRunsAndMessages)
-            || self.trigger_records.format.is_known_to_allow(StoreFormat::V0_5);
-        let scope = if is_storable { scope } else { Scope::AllRuns };
         self.records.remember(|| scope.to_fact(id, created_at)).await
     }
 

@@ -71,9 +71,6 @@ impl Triggers {
             Some(TriggerOutcome::KeyReused { pointers, .. }) if pointers.is_empty() => Ok(DerivedOutcome::Duplicate),
             Some(TriggerOutcome::KeyReused { .. }) => Ok(DerivedOutcome::Mismatch),
             Some(TriggerOutcome::UnknownWorkflow) => Ok(DerivedOutcome::Refused(vec![unknown_workflow()])),
-            Some(TriggerOutcome::NeedsUpgrade(field, blocker)) => {
-                Err(StoreError::Unavailable(format!("a trigger uses `{field}`, but {}", blocker.message()).into()))
-            }
             Some(TriggerOutcome::Refused(problems)) => Ok(DerivedOutcome::Refused(problems)),
             None => Err(StoreError::Unavailable("a trigger with this id expired during the request".into())),
         }

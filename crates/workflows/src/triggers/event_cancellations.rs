@@ -5,7 +5,6 @@ use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::parse;
@@ -93,12 +92,6 @@ impl Triggers {
             && self.cancellations.select(owner, event.workflow, &request.cancel_key).await?.items.is_empty()
         {
             return Ok(Err(vec![unknown_workflow()]));
-        }
-        if request.sequence.is_some()
-            && let Err(blocker) = self.format.raise(StoreFormat::V0_5).await?
-        {
-            let reason = format!("a cancellation uses `sequence`, but {}", blocker.message());
-            return Err(StoreError::Unavailable(reason.into()));
         }
         if let Some(ids) = &mut request.recipients {
             *ids = self.directory.recipients.expand_guests(owner, ids).await?;

@@ -14,9 +14,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::records::{Result, Tracked};
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_directory::recipients::RecipientService;
-use belfry_directory::recipients::guests::is_guest;
 use belfry_directory::recipients::profiles::PlannedMerge;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::Workflow;
@@ -55,7 +53,6 @@ pub(crate) struct TriggerPeople {
     pub trigger_records: Arc<TriggerRecords>,
     pub recipients: Arc<RecipientService>,
     pub topics: Arc<dyn TopicStore>,
-    pub format: Arc<FormatGate>,
     pub content_check: Arc<dyn ContentCheck>,
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
@@ -82,13 +79,6 @@ impl TriggerPeople {
         used: &[PeopleUsed],
         written_at: Option<UnixMs>,
     ) -> Result<Vec<FieldProblem>> {
-        // Version 0.3 would include a guest in a broadcast to all recipients.
-        if let Some((pointer, _)) = request.people.iter().find(|(_, person)| is_guest(&person.id))
-            && let Err(blocker) = self.format.raise(StoreFormat::V0_4).await?
-        {
-            let detail = format!("is required until the store has format 0.4: {}", blocker.message());
-            return Ok(vec![FieldProblem::new(format!("{pointer}/id"), detail)]);
-        }
         let merges = loop {
             let people = if request.is_partial { request.people.clone() } else { std::mem::take(&mut request.people) };
             match self.recipients.plan_merges(owner, people, written_at).await? {
@@ -97,10 +87,6 @@ impl TriggerPeople {
                 Err(problems) => return Ok(problems),
             }
         };
-        if !request.skipped.invalid_profiles.is_empty() && self.format.raise(StoreFormat::V0_4).await?.is_err() {
-            // The recipients' indexes are still reported.
-            request.skipped.invalid_profiles.clear();
-        }
         // A schedule's slot that was read before one of its people was deleted must not store them again.
         let deleted = match written_at {
             Some(at) => {
@@ -121,11 +107,11 @@ impl TriggerPeople {
                 let is_needed = actor.has_identity() || used.iter().any(|used| used.nameless_actors);
                 content.frozen_actor = is_needed.then(|| actor.into());
                 // A schedule goes on after its actor is erased.
-                if write.id == ERASED_ACTOR && self.format.allows(StoreFormat::V0_3).await? {
+                if write.id == ERASED_ACTOR {
                     content.frozen_actor = Some(FrozenActor::default());
                 }
             }
-            let needs_write = is_change || renews_times && self.format.allows(StoreFormat::V0_3).await?;
+            let needs_write = is_change || renews_times;
             if needs_write
                 && !deleted.contains(&write.id)
                 && policy.regions.intent_home(&owner.tenant, Some(&write.id)).is_none()

@@ -12,7 +12,6 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{Due, WorkQueue};
 use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_core::work_queue::{TenantGroup, Tier, WorkKind};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::time::duration_ms;
@@ -247,7 +246,7 @@ pub(crate) struct Trigger {
     pub workflow: Arc<Workflow>,
     /// The key of the group that holds the workflow's per-step counters.
     pub step_counters: Key,
-    group: Option<TenantGroup>,
+    group: TenantGroup,
     /// Cached, because every send needs it and finding it takes several hashes.
     cancel_key_list: OnceLock<Option<Key>>,
 }
@@ -255,7 +254,7 @@ pub(crate) struct Trigger {
 impl Trigger {
     /// Returns the queue for one of the trigger's runs or batches.
     pub const fn run_queue(&self, is_bulk: bool) -> WorkQueue {
-        WorkQueue::new(self.state.tier(is_bulk), self.group, WorkKind::Runs)
+        WorkQueue::Grouped(self.state.tier(is_bulk), self.group, WorkKind::Runs)
     }
 
     /// Returns the list of the triggers with this one's cancel key. The key itself is not stored.
@@ -290,7 +289,6 @@ pub(crate) type Triggers = BTreeMap<TriggerId, Result<Option<Arc<Trigger>>>>;
 
 /// Reads and writes the records of triggers.
 pub(crate) struct TriggerRecords {
-    pub format: Arc<FormatGate>,
     pub policy: PolicySource,
     pub versions: Arc<VersionCopies>,
     pub records: Arc<Records>,
@@ -298,11 +296,6 @@ pub(crate) struct TriggerRecords {
 }
 
 impl TriggerRecords {
-    /// Returns `None` while version 0.3.0, which reads only the shared queues, may still need the store.
-    fn group_of(&self, state: &TriggerState) -> Option<TenantGroup> {
-        self.format.is_known_to_allow(StoreFormat::V0_4).then(|| TenantGroup::of(&state.tenant))
-    }
-
     pub(super) fn is_urgent(&self, workflow: &Workflow) -> bool {
         let policy = (self.policy)();
         workflow
@@ -318,7 +311,9 @@ impl TriggerRecords {
 
     fn due(&self, state: &TriggerState) -> Due {
         let queue = match state.phase {
-            Phase::FanOut(_) => WorkQueue::new(state.tier(state.is_bulk), self.group_of(state), WorkKind::Triggers),
+            Phase::FanOut(_) => {
+                WorkQueue::Grouped(state.tier(state.is_bulk), TenantGroup::of(&state.tenant), WorkKind::Triggers)
+            }
             _ => WorkQueue::BulkTriggers,
         };
         Due { queue, at: state.due_at }
@@ -392,7 +387,7 @@ impl TriggerRecords {
         let workflow = with_classes(workflow, &content.categories);
         let step_counters = step_counter_group(&state.owner(), &state.workflow);
         state.is_urgent = self.is_urgent(&workflow);
-        let group = self.group_of(&state);
+        let group = TenantGroup::of(&state.tenant);
         Ok(Arc::new(Trigger { id, state, content, workflow, step_counters, group, cancel_key_list: OnceLock::new() }))
     }
 }

@@ -12,7 +12,7 @@ use belfry_directory::recipients::patch::ProfilePatch;
 use belfry_directory::recipients::request::{InlineRecipient, id_or_recipient};
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::{MAX_DEPTH, Node};
-use belfry_request::object::{Field, RequestObject as _, members, members_with_nulls, request, require_object};
+use belfry_request::object::{Field, RequestObject as _, members, request, require_object};
 use belfry_request::rules::{self, Reader, Rule};
 use belfry_request::schema::{Components, Kind, Object, named_schema, without};
 use belfry_templates::stored_attachments::InputAttachment;
@@ -116,14 +116,7 @@ request! {
     }
 }
 
-impl NewTrigger {
-    /// Returns a member of a trigger's body that version 0.4 refuses, even if it is empty. A schedule stores the body.
-    #[must_use]
-    pub fn member_needing_0_5(body: &Node<'_>) -> Option<&'static str> {
-        let is_present = |name: &&str| members_with_nulls(body).iter().any(|(member, _)| member == name);
-        ["sequence", "reference", "group", "scope", "metadata", "cc", "bcc"].into_iter().find(is_present)
-    }
-}
+impl NewTrigger {}
 
 named_schema!(NewTopicNotification = topic_notification_schema);
 

@@ -168,14 +168,9 @@ fn a_result_cannot_be_read_across_a_batch() {
 }
 
 #[test]
-fn arms_are_part_of_the_version_and_only_new_features_need_an_upgrade() {
+fn arms_are_part_of_the_version() {
     let inside = workflow(&[branch("b", "true", &[], &[mail("a")])]);
     assert_ne!(inside.version, workflow(&[branch("b", "true", &[], &[]), mail("a")]).version);
-    assert_eq!(inside.definition.newer_field(), Some("branch"));
-    for (condition, is_newer) in [("steps.a.clicked", true), ("steps.a.seen and data.clicked", false)] {
-        let definition = workflow(&[mail("a"), json!({"name": "stop", "stop_if": condition})]).definition;
-        assert_eq!(definition.newer_field().is_some(), is_newer);
-    }
 }
 
 #[test]

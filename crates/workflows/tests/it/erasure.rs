@@ -3,13 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore as _;
 use belfry_core::ports::topics::TopicStore as _;
 use belfry_core::ports::workflows::RunEraser as _;
-use belfry_core::store_format::FormatGate;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{DeliveryId, KeyKind, derive_key};
@@ -178,7 +176,6 @@ fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
     let store = &harness.store;
     let inboxes = Inboxes::new(InboxDeps {
         records: store.clone(),
-        format: FormatGate::new(store.clone(), false, Arc::new(NoopTelemetry)),
         vault: deps.vault.clone(),
         clock: deps.clock.clone(),
         telemetry: deps.telemetry.clone(),

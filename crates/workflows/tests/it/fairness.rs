@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::records::{RecordStore as _, TakeDueRequest};
-use belfry_core::store_format::StoreFormat;
 use belfry_core::work_queue::{TenantGroup, Tier, WorkQueue};
 use belfry_domain::NotificationId;
 use belfry_domain::workflow::{RunId, TriggerId};
@@ -113,24 +112,6 @@ async fn an_idle_worker_reads_no_more_with_more_tenants() {
         read_counts.push(harness.records.read_count.load(Ordering::SeqCst));
     }
     assert_eq!(read_counts[0], read_counts[1]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn work_stays_in_the_shared_queues_until_the_format_is_raised_and_is_found_afterwards() {
-    let steps = [delay("1m"), message()];
-    let mut harness = Harness::new(&steps).await;
-    harness.use_format(StoreFormat::V0_3).await;
-    harness.start("k", &audience(1)).await;
-    harness.trigger_as("acme", "code", &steps).await;
-    assert_eq!(harness.queues_in_use().await, [WorkQueue::Triggers, WorkQueue::Runs, WorkQueue::BulkTriggers]);
-    harness.use_format(StoreFormat::V0_4).await;
-    harness.advance_time(MINUTE).await;
-    assert!(matches!(
-        harness.queues_in_use().await[..],
-        [WorkQueue::BulkTriggers, WorkQueue::Grouped(Tier::Urgent, ..)]
-    ));
-    harness.advance_time(MINUTE).await;
-    assert_eq!(harness.accepted_ids().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]

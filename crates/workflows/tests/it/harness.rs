@@ -20,7 +20,6 @@ use belfry_core::ports::records::{
     CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction,
 };
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore as _};
-use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_core::system::SystemRng;
 use belfry_core::work_queue::Tier;
 use belfry_domain::delivery::StateName;
@@ -30,7 +29,7 @@ use belfry_domain::{Key, NotificationId, State, UnixMs};
 use belfry_request::address::parse_stored_mailbox;
 use belfry_request::caller::Caller;
 use belfry_request::json::parse;
-use belfry_service::{ServiceDeps, ServiceOptions, Services};
+use belfry_service::{ServiceDeps, Services};
 use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_test_support::clock::VirtualClock;
@@ -299,17 +298,6 @@ impl Harness {
     pub fn rebuild_service(&mut self, edit: impl FnOnce(&mut WorkflowDeps)) {
         edit(&mut self.deps);
         self.service = WorkflowService::new(self.deps.clone());
-    }
-
-    /// Replaces the service with one whose store has this format.
-    pub async fn use_format(&mut self, stored: StoreFormat) {
-        let installation = SqliteStore::in_memory(self.clock.clone());
-        stored.write(&*installation).await.unwrap();
-        let format = FormatGate::new(installation, true, self.telemetry_spy.clone());
-        assert_eq!(format.read().await, Ok(stored));
-        let options = ServiceOptions { format, ..ServiceOptions::default() };
-        let services = Arc::new(Services::with_options(self.services.deps.clone(), &[7; 32], options));
-        self.rebuild_service(|deps| deps.services = services);
     }
 
     pub async fn define(&self, steps: &[Value]) {

@@ -3,7 +3,6 @@
 use belfry_core::facts::FactList;
 use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_core::ports::workflows::RunEraser as _;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
@@ -124,21 +123,6 @@ async fn a_bad_label_or_copy_is_refused_by_name() {
     }
     harness.define(&[send("in_app", "inbox", "welcome")]).await;
     assert_eq!(refused_pointer(json!({"cc": ["a@example.com"]})).await, "/cc");
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_trigger_needs_format_0_5_for_them_but_a_topic_notification_does_not() {
-    let mut harness = Harness::new(&[send("mail", "email", "welcome")]).await;
-    harness.use_format(StoreFormat::V0_4).await;
-    for (field, value) in [("group", json!("g")), ("metadata", json!({})), ("bcc", json!(["a@example.com"]))] {
-        let outcome = harness.submit("k", TARGET, &trigger("a", json!({field: value}))).await;
-        assert!(matches!(outcome, TriggerOutcome::NeedsUpgrade(name, _) if name == field), "{outcome:?}");
-    }
-    let notification = json!({"class": "receipt", "group": "g", "content": {"subject": "Hi", "text": "Hi"}});
-    assert!(matches!(
-        harness.submit("k", TriggerTarget::Topic("all"), &notification).await,
-        TriggerOutcome::Created(_)
-    ));
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,6 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::delivery::StateName::{Cancelled, Queued};
 use belfry_domain::workflow::TriggerId;
 use belfry_request::json::parse;
@@ -170,12 +169,8 @@ async fn an_erasure_finds_replaced_triggers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replace_needs_a_cancel_key_and_format_0_4() {
-    let mut harness = Harness::new(&steps()).await;
+async fn replace_needs_a_cancel_key() {
+    let harness = Harness::new(&steps()).await;
     let outcome = harness.submit("k", TARGET, &json!({"to": {"recipients": ["ann"]}, "replace": true})).await;
     assert!(matches!(&outcome, TriggerOutcome::Refused(problems) if problems[0].pointer == "/replace"), "{outcome:?}");
-    harness.use_format(StoreFormat::V0_3).await;
-    assert!(matches!(harness.submit("k", TARGET, &replacing()).await, TriggerOutcome::NeedsUpgrade("replace", _)));
-    harness.define_with_exits(&steps(), &["upgraded"]).await;
-    assert!(matches!(harness.submit("k", TARGET, &to(&["ann"])).await, TriggerOutcome::NeedsUpgrade("exit_on", _)));
 }

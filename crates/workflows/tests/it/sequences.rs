@@ -6,7 +6,6 @@ use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_core::ports::recipients::RecipientStore as _;
 use belfry_core::ports::records::RecordStore as _;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::delivery::StateName::{Cancelled, Queued};
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{KeyKind, derive_key};
@@ -300,13 +299,10 @@ async fn a_sequence_that_the_record_store_lost_is_replayed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_sequence_needs_replace_and_format_0_5() {
-    let mut harness = Harness::new(&steps()).await;
+async fn a_sequence_needs_replace() {
+    let harness = Harness::new(&steps()).await;
     let mut body = to(&["ann"]);
     body["sequence"] = json!(1);
     let outcome = harness.submit("k", TARGET, &body).await;
     assert!(matches!(&outcome, TriggerOutcome::Refused(problems) if problems[0].pointer == "/sequence"), "{outcome:?}");
-    body["replace"] = json!(true);
-    harness.use_format(StoreFormat::V0_4).await;
-    assert!(matches!(harness.submit("k", TARGET, &body).await, TriggerOutcome::NeedsUpgrade("sequence", _)));
 }

@@ -13,7 +13,6 @@ use belfry_core::ports::raw::{Collection, ScanCursor};
 use belfry_core::ports::records::{ListOrder, ListQuery, RecordStore as _, TakeDueRequest, WorkQueue};
 use belfry_core::ports::workflows::RunEraser as _;
 use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::work_queue::{TenantGroup, Tier, WorkKind};
 use belfry_domain::State;
 use belfry_domain::engagement::Tracked;
@@ -412,20 +411,6 @@ async fn a_run_leaves_the_event_index_with_an_erasure_a_reset_or_its_timeout() {
             _ => harness.advance_time(DAY).await,
         }
         assert_eq!(harness.store.list_records(query).await.unwrap(), [], "{end}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_event_reaches_runs_of_both_store_formats() {
-    // A node learns of a raised format a few seconds late, so either can come first.
-    for formats in [[StoreFormat::V0_3, StoreFormat::V0_4], [StoreFormat::V0_4, StoreFormat::V0_3]] {
-        let mut harness = Harness::new(&[wait(), send("thanks", "inbox", "welcome")]).await;
-        for format in formats {
-            harness.use_format(format).await;
-            harness.start(format.name(), &to(&["ann"])).await;
-            harness.advance_time(MINUTE).await;
-        }
-        assert_eq!(harness.event("e", &paid(1)).await, stored(2, false));
     }
 }
 

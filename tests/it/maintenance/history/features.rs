@@ -4,7 +4,6 @@ use std::fs;
 
 use belfry_test_support::http_stub::HttpStub;
 use belfry_test_support::ports::closed_address;
-use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 
@@ -117,18 +116,16 @@ fn smoke_an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() 
 }
 
 #[test]
-fn smoke_records_keep_the_encoding_of_earlier_releases_while_rollback_is_possible() {
-    for (store_settings, format_byte) in [("store.keep_rollback = true\n", "1"), ("", "2")] {
-        let mut app = Installation::start_configured(PostgresServer::start(), store_settings);
-        let request = email_to("ann", "");
-        let record = app.send("sent", &request);
-        app.enable_history("");
-        app.wait_until_all_moved();
-        assert_eq!(app.server.get(&path_of(&record)), record);
-        let stored_format = || app.postgres.sql("SELECT get_byte(body, 0) FROM belfry_records");
-        assert_eq!(stored_format(), format_byte);
-        // A duplicate rewrites the record.
-        app.full_response("sent", &request);
-        assert_eq!(stored_format(), format_byte);
-    }
+fn smoke_moved_records_are_deflated() {
+    let mut app = Installation::start();
+    let request = email_to("ann", "");
+    let record = app.send("sent", &request);
+    app.enable_history("");
+    app.wait_until_all_moved();
+    assert_eq!(app.server.get(&path_of(&record)), record);
+    let stored_format = || app.postgres.sql("SELECT get_byte(body, 0) FROM belfry_records");
+    assert_eq!(stored_format(), "2");
+    // A duplicate rewrites the record.
+    app.full_response("sent", &request);
+    assert_eq!(stored_format(), "2");
 }

@@ -314,9 +314,6 @@ impl Session {
             Ok(message) => message,
             Err(reason) => return Ok(format!("554 5.6.0 The email was rejected: {reason}")),
         };
-        if let Some(blocker) = api.call_store("accept", api.features.integrations.require_format(&message)).await? {
-            return Ok(format!("451 4.3.5 integrations.smtp.keep_headers cannot be used yet: {}", blocker.message()));
-        }
         Ok(reply::format_accepted(&relay(api, &*api.caller(&identity).await?, message).await?))
     }
 }

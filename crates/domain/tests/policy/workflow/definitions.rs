@@ -47,9 +47,9 @@ fn invalid_combinations_of_steps_are_rejected() {
     let batch = |name: &str| json!({"name": name, "batch": {"window": "1m"}});
     assert!(try_workflow(&[send("a"), send("a")]).unwrap_err()[0].contains("the same name"));
     assert!(try_workflow(&[batch("a")]).unwrap_err()[0].contains("must have a `send` step"));
-    assert!(workflow(&[batch("a"), batch("b"), send("c")]).definition.newer_field().is_some());
+    assert!(try_workflow(&[batch("a"), batch("b"), send("c")]).is_ok());
     let with = |field: &str| [json!({"name": "a", "send": {"template": "t", field: "{{ data.id }}"}})];
-    assert_eq!(workflow(&with("collapse")).definition.newer_field(), Some("send.collapse"));
+    assert!(try_workflow(&with("collapse")).is_ok());
     assert!(try_workflow(&with("version")).unwrap_err()[0].contains("together with `collapse`"));
     let too_many_steps: Vec<Value> = (0..50).map(|number| send(&format!("s{number}"))).collect();
     assert!(try_workflow(&too_many_steps[..21]).unwrap_err()[0].contains("1 to 20 steps"));
@@ -84,20 +84,17 @@ fn trigger_data_is_validated_only_against_steps_that_can_run() {
 }
 
 #[test]
-fn keep_messages_defaults_as_released_and_needs_format_0_5_only_if_given() {
+fn keep_messages_defaults_as_released_and_is_stored_only_if_given() {
     let reminder = json!({"name": "mail", "send": {"template": "t", "expires_at": "{{x}}"}});
     for (step, default) in [(send("mail"), true), (reminder, false)] {
         let implicit = workflow(&[step]);
-        assert_eq!((implicit.keeps_messages(), implicit.definition.field_needing_0_5()), (default, None));
+        assert_eq!(implicit.keeps_messages(), default);
         assert!(json!(implicit.definition).get("keep_messages").is_none());
         for keeps in [true, false] {
             let definition = Definition { keep_messages: Some(keeps), ..implicit.definition.clone() };
             let explicit = Workflow::new("w", definition).unwrap();
             assert_eq!(explicit.keeps_messages(), keeps);
-            assert_eq!(explicit.definition.field_needing_0_5(), Some("keep_messages"));
             assert_ne!(explicit.version, implicit.version);
         }
     }
-    let at_nine = json!({"name": "wait", "delay": {"until": "{{x}}", "local_time": "09:00"}});
-    assert_eq!(workflow(&[at_nine, send("mail")]).definition.field_needing_0_5(), Some("delay.local_time"));
 }

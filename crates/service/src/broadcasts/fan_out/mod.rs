@@ -27,7 +27,6 @@ use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
-use belfry_core::store_format::StoreFormat;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
@@ -202,7 +201,7 @@ impl FanOutLoop<'_> {
         if !broadcast.is_due(now) {
             return cleanup::delete_leftover_rows(self.deps, broadcast).await.map(drop);
         }
-        if self.must_pause_as_late(&broadcast, now).await? {
+        if self.is_too_late(&broadcast, now) {
             return self.halt(&broadcast, &broadcast.pause_as_late(now)).await;
         }
         if self.fan_outs.len() >= MAX_FAN_OUTS
@@ -224,14 +223,9 @@ impl FanOutLoop<'_> {
         Ok(())
     }
 
-    /// Version 0.4 cannot read this reason for a pause, so it waits for format 0.5.
-    async fn must_pause_as_late(&self, broadcast: &Broadcast, now: UnixMs) -> Result<bool, StoreError> {
+    fn is_too_late(&self, broadcast: &Broadcast, now: UnixMs) -> bool {
         let expiry = (self.deps.policy)().classes.get(&broadcast.class).map(|class| class.expiry);
-        if !expiry.is_some_and(|expiry| broadcast.is_too_late_to_begin(expiry, now)) {
-            return Ok(false);
-        }
-        let raise = self.deps.rows.platform.format.raise(StoreFormat::V0_5);
-        Ok(with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, raise).await?.is_ok())
+        expiry.is_some_and(|expiry| broadcast.is_too_late_to_begin(expiry, now))
     }
 
     /// Writes the broadcast. Returns `false` if another writer changed it first.
