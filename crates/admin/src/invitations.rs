@@ -19,7 +19,7 @@ pub const INVITATION_TTL: Duration = Duration::from_secs(7 * 86_400);
 pub(super) struct Invitation {
     token_hash: String,
     pub(super) expires_at: UnixMs,
-    /// The admin who made it. Needs store format 0.5.
+    /// The admin who made it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     invited_by: Option<String>,
 }

@@ -35,7 +35,7 @@ pub enum Role {
     Viewer,
     Support,
     Editor,
-    /// A product manager. Needs store format 0.4.
+    /// A product manager.
     Manager,
     Operator,
     Admin,
@@ -93,7 +93,7 @@ pub(super) struct User {
     subject: Option<String>,
     /// Each session's token hash and expiry, newest first.
     sessions: Vec<(String, UnixMs)>,
-    /// Set until an invited user has chosen a password. Needs store format 0.4.
+    /// Set until an invited user has chosen a password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) invitation: Option<Invitation>,
 }

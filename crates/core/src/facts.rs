@@ -33,14 +33,13 @@ pub enum Fact {
         trigger: TriggerId,
         rank: UnixMs,
     },
-    /// Needs store format 0.5.
     Sequence(SequenceFact),
     ProfilesWritten(TriggerId),
     BatchClosed(ClosedBatch),
     Withdrawal {
         key: Key,
         through: UnixMs,
-        /// If set, it decides instead of `through` for the triggers that have a sequence. Needs store format 0.5.
+        /// If set, it decides instead of `through` for the triggers that have a sequence.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         sequence: Option<i64>,
     },
@@ -50,7 +49,7 @@ pub enum Fact {
     },
     NotificationsErased(Vec<NotificationId>),
     PersonErased(ErasedPerson),
-    /// An address was erased from the Cc and Bcc of the triggers in `list`. Needs store format 0.5.
+    /// An address was erased from the Cc and Bcc of the triggers in `list`.
     CopyErased {
         list: Key,
         at: UnixMs,
@@ -83,7 +82,7 @@ pub struct CancellationFact {
     /// If a trigger with `replace` is the cause: the list of the triggers with their cancel key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_in: Option<Key>,
-    /// Whether it covers unsent messages even with `keep_messages`. Needs store format 0.5.
+    /// Whether it covers unsent messages even with `keep_messages`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cancels_messages: bool,
 }

@@ -64,12 +64,12 @@ pub enum WorkQueue {
     BulkRuns,
     /// Timed changes to inboxes, such as the expiry of a message.
     Inbox,
-    /// Holds fan-outs, runs and batches in place of the shared queues once the store has format 0.4.
+    /// Holds fan-outs, runs and batches.
     Grouped(Tier, TenantGroup, WorkKind),
 }
 
 impl WorkQueue {
-    /// The queues that all tenants share, and the only ones that version 0.3.0 reads.
+    /// The queues that all tenants share. Stores from before format 0.4 have their fan-outs and runs in them.
     pub const SHARED: [Self; 5] = [Self::Triggers, Self::Runs, Self::BulkTriggers, Self::BulkRuns, Self::Inbox];
     const FIRST_GROUPED_NUMBER: u8 = 64;
 

@@ -154,8 +154,7 @@ pub struct Delivery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "first_hash")]
     pub original_address_hash: Option<String>,
-    /// When the email address or phone number was read from the recipient's profile. Absent if the request had it. Needs
-    /// store format 0.7, as does the next field.
+    /// When the email address or phone number was read from the recipient's profile. Absent if the request had it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile_read_at: Option<UnixMs>,
     /// Set once the delivery has followed the profile. From then on, search finds it by the new address.

@@ -21,7 +21,7 @@ pub struct MessageSources {
     pub keys: Vec<Key>,
     /// When the sender's request was accepted.
     pub at: UnixMs,
-    /// The trigger's `sequence` among those with its cancel key. Needs store format 0.5.
+    /// The trigger's `sequence` among those with its cancel key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<i64>,
 }

@@ -57,7 +57,7 @@ pub struct LoginCode {
     pub mac: Key,
     pub expires_at: UnixMs,
     pub used: bool,
-    /// Keyed hash of the text that says what the code approves. Needs store format 0.7.
+    /// Keyed hash of the text that says what the code approves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binding: Option<Key>,
 }

@@ -91,7 +91,7 @@ pub struct Notification {
     /// message, and a redrive after its expiry, so releases before 0.3 can ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_expires_at: Option<UnixMs>,
-    /// The channels that a `partial` request named and that got no delivery. Needs store format 0.4.
+    /// The channels that a `partial` request named and that got no delivery.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub skipped_channels: SkippedChannels,
     /// Whether this is the test of a provider. Set only with [`Self::PROVIDER_TEST_GROUP`] and store format 0.5, so read

@@ -124,11 +124,11 @@ named_enum!(
         Edited = "edited",
         /// Accepted as a new message, although an earlier one with the same collapse key may exist.
         PossibleDuplicate = "possible_duplicate",
-        /// The recipient was deleted while the message waited. Needs store format 0.5.
+        /// The recipient was deleted while the message waited.
         RecipientRemoved = "recipient_removed",
-        /// The address left the recipient's profile while the message waited. Needs store format 0.5.
+        /// The address left the recipient's profile while the message waited.
         AddressRemoved = "address_removed",
-        /// Everything to the recipient's id is blocked. Needs store format 0.7.
+        /// Everything to the recipient's id is blocked.
         RecipientBlocked = "recipient_blocked",
     }
 );

@@ -16,7 +16,7 @@ pub struct Group {
     /// `None` if it is the class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
-    /// `None` if it is for all apps. Needs store format 0.4.
+    /// `None` if it is for all apps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
 }

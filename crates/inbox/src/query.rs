@@ -11,7 +11,7 @@ pub struct Filter {
     pub brands: Vec<String>,
     pub classes: Vec<String>,
     pub categories: Vec<String>,
-    /// Leaves out the messages for other apps. Storing it needs format 0.4.
+    /// Leaves out the messages for other apps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
 }

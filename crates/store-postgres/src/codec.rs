@@ -18,7 +18,7 @@ const FORMAT_PLAIN: u8 = 0;
 const FORMAT_LZ4: u8 = 1;
 /// The compression dictionary: text that most records share. It must never change; changes need a new format byte.
 const DICTIONARY: &[u8] = include_bytes!("dictionary-1.txt");
-/// Like [`FORMAT_LZ4`], with a raw Deflate stream that uses [`RECORD_DICTIONARY`]. Needs store format 0.4. A record is
+/// Like [`FORMAT_LZ4`], with a raw Deflate stream that uses [`RECORD_DICTIONARY`]. A record is
 /// mostly hexadecimal hashes, which LZ4 cannot shorten. LZ4 is quicker, but its records are over half as large again,
 /// and disk costs an operator more than CPU time does.
 const FORMAT_DEFLATE: u8 = 2;

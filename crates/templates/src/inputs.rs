@@ -184,10 +184,10 @@ pub struct Destinations {
     pub phone: Option<Address>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<Device>,
-    /// Only devices of this app are addressed, also when a delivery is readdressed. Needs store format 0.4.
+    /// Only devices of this app are addressed, also when a delivery is readdressed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
-    /// Only the tokens of this Live Activity are addressed; without it, none are. Needs store format 0.4.
+    /// Only the tokens of this Live Activity are addressed; without it, none are.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -222,7 +222,7 @@ pub struct Device {
     /// Set if the token is that of this Live Activity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
-    /// Set if the token is only for pushes of this type. Needs store format 0.7.
+    /// Set if the token is only for pushes of this type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub push_type: Option<PushType>,
     /// The device's id, if it belongs to a stored recipient. `token` is then its token at the time the request was
@@ -248,7 +248,6 @@ pub enum ContentSource {
         /// Present if the data comes from a row of a table, or is a digest with such rows.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cells: Option<Box<Cells>>,
-        /// Releases before 0.3 ignore this field, so it is set only once none of them is running.
         #[serde(default, skip_serializing_if = "RenderRules::is_default")]
         rules: RenderRules,
     },
@@ -327,7 +326,6 @@ pub struct InlineMessage {
     pub webhook: Option<Box<RawValue>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub whatsapp: Option<Box<RawValue>>,
-    /// Needs store format 0.4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relayed: Option<Box<RelayedHeaders>>,
     /// Left at its default unless the text is generated from the HTML under [`RenderRules::V3`] or later.

@@ -19,13 +19,11 @@ pub enum RenderRules {
     /// Numeric text compares as a number, null counts as absent, and formats follow the reader's region.
     V2,
     /// Generated text keeps URLs whole, tracking honours other senders' marks, and values are fitted to the limits of
-    /// Slack and WhatsApp. Needs store format 0.4.
+    /// Slack and WhatsApp.
     V3,
-    /// `currency` rounds only when asked to, and generated text leaves out everything that is hidden. Needs store format
-    /// 0.5.
+    /// `currency` rounds only when asked to, and generated text leaves out everything that is hidden.
     V4,
     /// A person's attributes mean what they do in a workflow's condition, and a webhook's body names the recipient.
-    /// Needs store format 0.7.
     V5,
 }
 

@@ -119,7 +119,7 @@ impl KeyUsage {
             self.keys.iter().enumerate().filter_map(|(index, key)| describe_key(key, index == 0)).collect();
         if self.unencrypted_snapshots > 0 {
             lines.push(format!(
-                "{} unencrypted, as versions before 0.3 need; run `belfry store reencrypt` once you will not roll back",
+                "{} unencrypted, as versions before 0.3 stored them; run `belfry store reencrypt`",
                 plural(self.unencrypted_snapshots, "template snapshot is", "template snapshots are")
             ));
         }

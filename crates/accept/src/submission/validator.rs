@@ -235,7 +235,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             submission.call_channels =
                 submission.slots.iter().map(|slot| slot.channel).filter(|channel| channel.is_push()).collect();
         }
-        if self.push_types.into_values().any(PushType::needs_format_0_7) {
+        if self.push_types.into_values().any(PushType::needs_fourth_format) {
             submission.inputs.push_format = PushFormat::V4;
         }
         // The trigger's response or the broadcast's preview has already reported these.

@@ -254,9 +254,9 @@ impl PushType {
         matches!(self, Self::Voip | Self::PushToTalk)
     }
 
-    /// Whether version 0.6 refuses to send a push of this type.
+    /// Whether a push of this type is stored with the fourth push format.
     #[must_use]
-    pub const fn needs_format_0_7(self) -> bool {
+    pub const fn needs_fourth_format(self) -> bool {
         matches!(self, Self::Widgets | Self::Controls)
     }
 }

@@ -21,10 +21,10 @@ pub struct ProviderOverride {
     pub rate: Option<u32>,
     /// Whether the provider's messages are sent through another provider of their route, where there is one.
     pub diverted: bool,
-    /// One of the provider's [`Policy::backups`], which joins its routes for the diversion. Needs store format 0.7.
+    /// One of the provider's [`Policy::backups`], which joins its routes for the diversion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<String>,
-    /// See [`super::Route::diverts_unconfirmed`]. Needs store format 0.7.
+    /// See [`super::Route::diverts_unconfirmed`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub diverts_unconfirmed: bool,
     /// When a trial call on the provider's open circuit was last requested. A different value is a new request.

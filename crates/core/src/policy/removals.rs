@@ -1,5 +1,5 @@
 //! When a recipient was last deleted, and when addresses left their profile. A message keeps the address that it was
-//! accepted with, so one that has waited is checked against this. Needs store format 0.5.
+//! accepted with, so one that has waited is checked against this.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const MAX_ADDRESSES: usize = 16;
 pub struct Removals {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_at: Option<UnixMs>,
-    /// The highest `sequence` that a deleted profile had. Needs store format 0.7.
+    /// The highest `sequence` that a deleted profile had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_sequence: Option<i64>,
     /// By the address's keyed hash.

@@ -34,7 +34,7 @@ pub struct PreferenceRecord {
     /// Who set them: the public id of an API key, [`SET_ON_PREFERENCES_PAGE`] or [`SET_WITH_RECIPIENT_TOKEN`].
     #[serde(rename = "by")]
     pub set_by: String,
-    /// Only in the record of [`RetainedOptOuts`](crate::policy::retained::RetainedOptOuts). Needs store format 0.7.
+    /// Only in the record of [`RetainedOptOuts`](crate::policy::retained::RetainedOptOuts).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block: Option<Block>,
 }

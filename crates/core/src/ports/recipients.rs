@@ -48,7 +48,7 @@ pub struct Profile {
     /// When each field was last written, so that a delayed write cannot replace a newer value.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub written_at: BTreeMap<String, UnixMs>,
-    /// The highest `sequence` with which each field was set or removed. Needs store format 0.7.
+    /// The highest `sequence` with which each field was set or removed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sequences: BTreeMap<String, i64>,
 }
@@ -120,13 +120,13 @@ pub struct Device {
     pub app: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
-    /// Set if the token is that of this Live Activity. Needs store format 0.4.
+    /// Set if the token is that of this Live Activity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
-    /// Set if the token is only for pushes of this type. Needs store format 0.7.
+    /// Set if the token is only for pushes of this type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub push_type: Option<PushType>,
-    /// Whether it was registered with a recipient token, so that the tenant has not vouched for it. Needs store format 0.4.
+    /// Whether it was registered with a recipient token, so that the tenant has not vouched for it.
     #[serde(default, rename = "self_registered", skip_serializing_if = "std::ops::Not::not")]
     pub is_self_registered: bool,
     pub token: DeviceToken,

@@ -10,7 +10,7 @@ impl PreferenceService {
         Ok(self.retained(recipient).await?.block)
     }
 
-    /// Blocks the recipient, and returns the block. An existing block keeps its start. The store must have format 0.7.
+    /// Blocks the recipient, and returns the block. An existing block keeps its start.
     pub async fn block(&self, recipient: &RecipientRef, actor: &str, reason: &str) -> Result<Block> {
         let since = self.get_block(recipient).await?.map_or_else(|| self.platform.clock.now(), |block| block.since);
         let block = Block { since, by: actor.to_owned(), reason: Some(reason.to_owned()) };

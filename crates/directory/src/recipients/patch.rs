@@ -28,7 +28,6 @@ pub struct ProfilePatch {
     /// Valid values by field, such as `email` or `attributes/plan`. `None` removes the field.
     #[serde(flatten)]
     fields: BTreeMap<String, Option<String>>,
-    /// Needs store format 0.7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<i64>,
 }

@@ -26,7 +26,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 pub struct ProfileWrite {
     pub id: String,
     patch: ProfilePatch,
-    /// The request's further patches of this person, if their sequences differ. Needs store format 0.7.
+    /// The request's further patches of this person, if their sequences differ.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     later_patches: Vec<ProfilePatch>,
     at: UnixMs,

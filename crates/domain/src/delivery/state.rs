@@ -51,7 +51,7 @@ named_enum!(
         EndpointChanged = "endpoint_changed",
         /// The endpoint did not accept the message before the class's expiry.
         EndpointFailing = "endpoint_failing",
-        /// The address has left the profile after a call that may have arrived there. Needs store format 0.7.
+        /// The address has left the profile after a call that may have arrived there.
         AddressChanged = "address_changed",
     }
 );

@@ -239,9 +239,8 @@ impl fmt::Display for Cron {
 }
 
 impl Cron {
-    /// Whether the day field has `L`, which version 0.6 cannot parse.
-    #[must_use]
-    pub const fn has_last_day(&self) -> bool {
+    /// Whether the day field has `L`.
+    const fn has_last_day(&self) -> bool {
         has_bit(self.days, LAST_DAY)
     }
 

@@ -54,7 +54,7 @@ pub struct Transition {
 
 impl Transition {
     /// If the write is counted, makes it differ from the same transition on another node. A store confirms an identical
-    /// write without a claim as a retry, so both nodes would count it. Needs store format 0.3.
+    /// write without a claim as a retry, so both nodes would count it.
     pub fn make_unique(&mut self, random: u64) {
         if !self.reached.is_empty() || self.miss.is_some() {
             self.next.engagement_nonce = u32::try_from(random >> 32).ok();

@@ -108,7 +108,7 @@ pub enum StepOutcome {
     Accepted(SendProgress),
     /// The recipient has no address on the step's channels. The send counts as failed, and the run goes on.
     NoAddress,
-    /// Like `NoAddress` for a blocked recipient, whose message is not missed. Needs store format 0.7, as a block does.
+    /// Like `NoAddress` for a blocked recipient, whose message is not missed.
     Blocked,
     /// The step's channels have no provider, and `outbox.fallback` is off. The send counts as failed, and the run goes on.
     NoProvider,

@@ -29,7 +29,6 @@ pub(super) enum Entry {
     Tombstone(Tombstone),
     MarkAll(MarkAll),
     Withdrawal(Withdrawal),
-    /// Needs store format 0.4.
     #[serde(rename = "n")]
     Newest(Newest),
 }

@@ -47,7 +47,6 @@ pub(super) struct StoredItem {
     source_keys: Vec<Key>,
     #[serde(rename = "q", default, skip_serializing_if = "is_default")]
     requested_at: Offset,
-    /// Needs store format 0.5.
     #[serde(rename = "y", skip_serializing_if = "Option::is_none")]
     sequence: Option<i64>,
     #[serde(rename = "p")]

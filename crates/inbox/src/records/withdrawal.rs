@@ -39,7 +39,7 @@ pub enum WithdrawalScope {
     RequestsUntil { until: UnixMs, sequence: Option<i64> },
 }
 
-/// What the withdrawals with a `sequence` cover. Needs store format 0.5.
+/// What the withdrawals with a `sequence` cover.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 struct SequenceLimit {
     /// Requests with a higher sequence are not affected.

@@ -33,10 +33,10 @@ pub struct UploadNotes {
     pub warnings: Vec<AudienceWarning>,
     /// The first sign of damaged encoding or quoting.
     pub damage: Option<RowProblem>,
-    /// The values of the file's consent columns. Needs store format 0.5.
+    /// The values of the file's consent columns.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consent: Vec<ConsentValue>,
-    /// What selected the stored recipients. Needs store format 0.5.
+    /// What selected the stored recipients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<RecipientFilter>,
 }

@@ -50,7 +50,7 @@ pub struct ErasureReport {
     pub dead_letter_count: u32,
     #[serde(rename = "outbox_messages")]
     pub outbox_message_count: u32,
-    /// Set only if there were any, and so only in a store of format 0.4.
+    /// Set only if there were any.
     #[serde(rename = "replies", default, skip_serializing_if = "Option::is_none")]
     pub reply_count: Option<u32>,
     #[serde(rename = "suppressions_kept")]

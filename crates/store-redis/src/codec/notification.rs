@@ -101,7 +101,7 @@ struct StoredWorkflowOrigin<'a> {
     skipped_channels: Option<Vec<(&'a str, &'a str)>>,
     #[n(4)]
     sources: Option<(Vec<ByteArray<12>>, i64)>,
-    /// The sequence in `sources`. Needs store format 0.5.
+    /// The sequence in `sources`.
     #[n(5)]
     sequence: Option<i64>,
 }

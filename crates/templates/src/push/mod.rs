@@ -72,9 +72,9 @@ pub enum PushFormat {
     V1,
     /// Decides whether a push is visible separately for each platform, after that platform's overrides are applied.
     V2,
-    /// A badge without text shows no notification through FCM. Needs store format 0.4.
+    /// A badge without text shows no notification through FCM.
     V3,
-    /// The same rules, for a push whose type version 0.6 does not know. Needs store format 0.7.
+    /// The same rules, for a push whose type version 0.6 does not know.
     V4,
 }
 

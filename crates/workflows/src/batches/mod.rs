@@ -43,7 +43,7 @@ pub(crate) struct Batch {
     /// 0.3 ignore this field, and evaluate them again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     kept_count: Option<usize>,
-    /// When the batch would close had a late worker not delayed the run that opened it. Needs format 0.5.
+    /// When the batch would close had a late worker not delayed the run that opened it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     planned_close: Option<UnixMs>,
 }

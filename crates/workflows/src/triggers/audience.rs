@@ -55,7 +55,7 @@ pub struct SkippedRecipients {
     pub invalid: Vec<u16>,
     /// Topics without subscribers. A topic exists only while it has subscribers, so this includes unknown topics.
     pub empty_topics: Vec<String>,
-    /// The first problems of the inline profiles that `partial` has left out, by JSON pointer. Needs store format 0.4.
+    /// The first problems of the inline profiles that `partial` has left out, by JSON pointer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub invalid_profiles: BTreeMap<String, String>,
 }

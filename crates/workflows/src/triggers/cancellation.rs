@@ -89,7 +89,7 @@ pub enum CancelOutcome {
 #[derive(Clone, Copy)]
 pub(crate) enum Scope<'a> {
     AllRuns,
-    /// All runs and their unsent messages, whatever the workflow's `keep_messages` says. Needs store format 0.4.
+    /// All runs and their unsent messages, whatever the workflow's `keep_messages` says.
     AllRunsAndMessages,
     Runs(&'a [RunId]),
     /// All runs and their unsent messages. The key is the list of the triggers with the cancel key.

@@ -50,7 +50,6 @@ struct StoredCopy {
     list: Key,
 }
 
-/// Needs format 0.5.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Copies {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

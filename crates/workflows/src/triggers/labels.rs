@@ -7,7 +7,6 @@ use super::copies::Copies;
 use super::record::{Program, TriggerContent};
 use crate::runs::sends::json_object;
 
-/// Needs format 0.5 unless it is empty.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Labels {
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -62,7 +62,7 @@ pub(crate) struct TriggerState {
     /// The lists that the trigger is in: those of its people, its cancel key and its workflow, in this order, and
     /// then any others.
     pub lists: Vec<Key>,
-    /// Set if the runs are in [`List::runs_awaiting_events`]. Needs format 0.4.
+    /// Set if the runs are in [`List::runs_awaiting_events`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub event_position: Option<u32>,
     pub phase: Phase,
@@ -81,14 +81,13 @@ pub(crate) struct TriggerState {
     /// The runs of individually cancelled recipients, whether or not they exist yet.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub cancelled_runs: BTreeSet<RunId>,
-    /// Whether a cancellation also covers unsent messages: the opposite of the workflow's `keep_messages`. Needs format
-    /// 0.4.
+    /// Whether a cancellation also covers unsent messages: the opposite of the workflow's `keep_messages`.
     #[serde(rename = "is_reminder", default, skip_serializing_if = "std::ops::Not::not")]
     pub cancels_messages: bool,
-    /// Set if the trigger has `replace`. Needs format 0.4.
+    /// Set if the trigger has `replace`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replacement: Option<Replacement>,
-    /// Set once the trigger is replaced: the list of its cancel key, which it has then left. Needs format 0.4.
+    /// Set once the trigger is replaced: the list of its cancel key, which it has then left.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_in: Option<Key>,
 }
@@ -151,7 +150,6 @@ pub(crate) struct TopicNotification {
     pub category: Option<String>,
     pub template: Option<String>,
     pub channels: Vec<String>,
-    /// Needs format 0.4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
     /// The request's other JSON fields, as JSON text by name.

@@ -30,7 +30,7 @@ pub(crate) struct Replacement {
     pub plain_through: Option<UnixMs>,
     /// Whether the other triggers have yet to be cancelled.
     pub is_pending: bool,
-    /// The request's `sequence`. Needs format 0.5, as do the next two fields.
+    /// The request's `sequence`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sequence: Option<i64>,
     /// Without `sequence`: the highest among the earlier triggers. With it, all triggers have one order, so concurrent

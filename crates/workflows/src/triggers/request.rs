@@ -323,7 +323,6 @@ pub struct CancelRequest {
     pub cancel_key: String,
     /// `None` cancels the runs of all recipients.
     pub recipients: Option<BTreeSet<String>>,
-    /// Needs format 0.5.
     pub sequence: Option<i64>,
 }
 

@@ -45,7 +45,7 @@ impl SequenceMark {
     }
 }
 
-/// The highest sequence of one workflow and cancel key. It holds no personal data. Needs format 0.5.
+/// The highest sequence of one workflow and cancel key. It holds no personal data.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct HighestSequence {
     /// The list of the triggers with the cancel key.
@@ -132,7 +132,7 @@ impl Cancellations {
     }
 
     /// Stores a cancellation's `sequence`, if it has one, which stops the lower triggers that arrive from now on. Call
-    /// it before [`Self::select`], and only once the store has format 0.5.
+    /// it before [`Self::select`].
     ///
     /// # Errors
     /// A store error.
