@@ -261,29 +261,3 @@ pub fn restore_from_mirror(release: &Fixture) {
     expected.as_object_mut().unwrap().retain(|path, _| !path.ends_with("/runs"));
     assert_eq!(differences("", &expected, &read(&api, &[PERMANENT_PATHS])), [""; 0]);
 }
-
-#[test]
-fn until_the_format_is_raised_a_channel_without_a_provider_is_skipped_without_new_data() {
-    let mut installation = open(&Fixture::for_version("0.4.0").part(DIRECTORY), Store::Sqlite);
-    installation.keep_rollback = true;
-    let api = installation.start(READ.start_times[0]);
-    assert_eq!(api.exchange("PUT /v1/settings/outbox/fallback", &json!({"value": false}))["status"], 409);
-    installation.append_config("[outbox]\nfallback = false");
-    let api = installation.restart();
-    api.call("PUT /v1/recipients/eve", json!({"email": "eve@example.com", "phone": "+46701234567"}));
-    let mut request = email("receipt", json!({"recipient": "eve"}));
-    request["channels"] = json!(["whatsapp", "email"]);
-    request["partial"] = true.into();
-    let receipt = api.with_idempotency_key("partial").call("POST /v1/notifications", request);
-    assert!(receipt["skipped_channels"].is_null() && receipt["deliveries"][1].is_null(), "{receipt}");
-
-    api.call("PUT /v1/recipients/eve/devices/phone", json!({"kind": "apns", "token": "ab".repeat(32)}));
-    let meta = "description = 'A push'\nchannels = ['apns']\nlocale = 'en'\n";
-    let saved =
-        api.call("PUT /v1/templates/ping", json!({"files": {"meta.toml": meta, "push.json": r#"{"title": "Hi"}"#}}));
-    api.call("POST /v1/templates/ping/publish", json!({"version": saved["version"]}));
-    let steps = json!([{"name": "ping", "send": {"template": "ping", "channels": ["apns"]}}]);
-    api.call("PUT /v1/workflows/ping", json!({"class": "receipt", "steps": steps}));
-    api.with_idempotency_key("ping").call("POST /v1/workflows/ping/trigger", json!({"to": {"recipients": ["eve"]}}));
-    api.wait_for_value("/v1/recipients/eve/runs", "/data/0/steps/0/outcome", "no_address");
-}

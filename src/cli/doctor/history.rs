@@ -108,7 +108,7 @@ async fn check_mirror(config: &Config, store: &Result<Stores, OpenStoreError>) -
             );
             return Some(CheckResult::new("history copy", CheckVerdict::Good, message));
         }
-        MirrorStatus::WaitingForFormat => "their copy in Postgres waits for `belfry store upgrade`",
+        MirrorStatus::WaitingForFormat => "their copy in Postgres begins when a node of this version has started",
         MirrorStatus::Filling if !config.encryption.keys().is_empty() => {
             "no scheduler node has finished copying them to Postgres"
         }

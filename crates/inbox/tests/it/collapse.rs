@@ -34,11 +34,3 @@ async fn only_a_brands_newest_message_stays_in_any_order_of_arrival() {
     }
     assert_eq!(harness.stored(Collection::Records).await, []);
 }
-
-#[tokio::test]
-async fn nothing_is_replaced_while_the_store_can_be_rolled_back() {
-    let harness = Harness::new();
-    let node = harness.node();
-    add(&harness, &node, 2, Some(1)).await;
-    assert_eq!(add(&harness, &node, 4, Some(2)).await.1, [4, 2]);
-}

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use belfry_core::crypto::snapshots::EncryptedSnapshots;
+use belfry_core::crypto::snapshots::{EncryptedSnapshots, is_unencrypted};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::ports::deliveries::PurgeRequest;
@@ -22,7 +22,7 @@ use crate::harness::Harness;
 on_every_store!(
     a_scan_finds_every_value_and_a_rewrite_needs_its_stamp,
     a_rewrite_keeps_the_expiry_and_the_due_time,
-    snapshots_are_encrypted_unless_the_stored_ones_are_not,
+    new_snapshots_are_encrypted_and_unencrypted_ones_stay_readable,
     markers_are_set_replaced_and_removed_independently,
 );
 
@@ -101,7 +101,7 @@ async fn a_rewrite_keeps_the_expiry_and_the_due_time(h: Harness) {
     }
 }
 
-async fn snapshots_are_encrypted_unless_the_stored_ones_are_not(h: Harness) {
+async fn new_snapshots_are_encrypted_and_unencrypted_ones_stay_readable(h: Harness) {
     let [old_node, new_node] = ["old", "new"].map(|keys| EncryptedSnapshots {
         store: h.store.clone(),
         vault: Vault::new(h.store.clone(), h.clock.clone(), keys, &[7; 32]),
@@ -124,10 +124,12 @@ async fn snapshots_are_encrypted_unless_the_stored_ones_are_not(h: Harness) {
         let entry = RawEntry { id: version.into(), stamp: stored.body[..16].to_vec() };
         assert_eq!(h.store.rewrite(Collection::Snapshots, entry, RawValue::from(&snapshot)).await, Ok(true));
     }
-    new_node.save_template("v3", &snapshot).await.unwrap();
-    assert_eq!(h.store.get_template("v3").await, Ok(Some(snapshot.clone())));
-    assert_eq!(new_node.get_template("v1").await, Ok(Some(snapshot)));
     assert!(h.stored_attachment_sizes().is_none_or(|sizes| sizes == [6_000]));
+    for (version, is_encrypted) in [("v1", false), ("v3", true)] {
+        new_node.save_template(version, &snapshot).await.unwrap();
+        assert_eq!(new_node.get_template(version).await, Ok(Some(snapshot.clone())));
+        assert_eq!(is_unencrypted(&h.store.get_raw_snapshot(version).await.unwrap().unwrap().body), !is_encrypted);
+    }
 }
 
 async fn markers_are_set_replaced_and_removed_independently(h: Harness) {
