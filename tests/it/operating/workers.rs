@@ -45,6 +45,13 @@ fn wait_for_metric(server: &LiveServer, line: &str) {
 }
 
 #[test]
+fn the_runbook_explains_every_worker() {
+    let runbook = include_str!("../../../docs/runbooks.md");
+    let table = runbook.split("| Worker |").nth(1).unwrap().split("\n\n").next().unwrap();
+    assert_eq!(Vec::from_iter(WORKERS.split(',').filter(|name| !table.contains(&format!("`{name}`")))), [""; 0]);
+}
+
+#[test]
 fn slow_every_worker_is_restarted_after_a_panic_and_the_node_keeps_working() {
     let redis = RedisServer::start_default();
     let postgres = PostgresServer::start();
