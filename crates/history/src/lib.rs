@@ -9,7 +9,6 @@ mod breaker;
 pub mod catch_up;
 mod change_log;
 mod expiry;
-pub mod memory;
 pub mod mirror;
 mod mover;
 mod pairing;
@@ -23,6 +22,6 @@ pub use change_log::{ChangeLog, LostChange, MirroredPeriod, Replay};
 pub use expiry::to_history_entry;
 pub use mover::{MoveOutcome, Mover};
 pub use pairing::{ADOPTION_CODE_PREFIX, Pairing};
-pub use store::{CombinedStore, CombinedStoreDeps, LiveStore, RecordHasher, RecordHashes};
+pub use store::{CombinedStore, CombinedStoreDeps, LiveStore, RecordHasher, RecordHashes, is_overdue};
 
 type Result<T> = std::result::Result<T, StoreError>;

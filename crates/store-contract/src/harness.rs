@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use crate::memory_history::MemoryHistory;
 use async_trait::async_trait;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::api_keys::ApiKeyStore;
@@ -32,7 +33,6 @@ use belfry_core::ports::support::SupportStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_domain::UnixMs;
-use belfry_history::memory::MemoryHistory;
 use belfry_store_redis::client::{Durability, RedisClient, RedisClientSettings};
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};

@@ -9,6 +9,7 @@ pub mod failing;
 pub mod fixture;
 pub mod harness;
 pub mod live_records;
+pub mod memory_history;
 pub mod moved;
 pub mod samples;
 #[cfg(test)]

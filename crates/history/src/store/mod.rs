@@ -24,7 +24,7 @@ use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{NotificationId, UnixMs};
 use parking_lot::Mutex;
 
-pub(crate) use self::reads::is_overdue;
+pub use self::reads::is_overdue;
 use crate::breaker::Breaker;
 use crate::{Pairing, Result};
 

@@ -144,7 +144,7 @@ impl CombinedStore {
 }
 
 /// Whether the delivery still waits for a receipt although its window has closed.
-pub(crate) fn is_overdue(delivery: &Delivery, now: UnixMs) -> bool {
+pub fn is_overdue(delivery: &Delivery, now: UnixMs) -> bool {
     delivery.state == State::Accepted
         && !delivery.has_ended()
         && delivery.receipt_until.is_some_and(|until| until <= now)

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use crate::memory_history::MemoryHistory;
 use belfry_core::history_status::HistoryFault;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::AcceptResult;
 use belfry_core::ports::retention::RecordVersion;
 use belfry_domain::State;
-use belfry_history::memory::MemoryHistory;
 use belfry_history::{ADOPTION_CODE_PREFIX, Pairing};
 use belfry_store_sqlite::SqliteStore;
 

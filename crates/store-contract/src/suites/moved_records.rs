@@ -5,6 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::memory_history::MemoryHistory;
 use belfry_core::archive_usage::ArchiveUsage;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
@@ -16,7 +17,6 @@ use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, NotificationId, State, UnixMs};
-use belfry_history::memory::MemoryHistory;
 use belfry_store_postgres::{PostgresHistory, PostgresOptions};
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;

@@ -9,7 +9,7 @@ use belfry_core::ports::support::{DuplicateRequest, MAX_STORED_DUPLICATES};
 use belfry_domain::delivery::ParkReason;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, State, UnixMs};
-use belfry_history::memory::MemoryHistory;
+use belfry_store_contract::memory_history::MemoryHistory;
 use belfry_store_postgres::PostgresHistory;
 use belfry_test_support::postgres::{PgBouncer, PostgresServer};
 

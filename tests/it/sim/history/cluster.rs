@@ -8,8 +8,8 @@ use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::history::{HistoryStore, LiveRecordStore};
 use belfry_domain::State;
 use belfry_domain::notification::NotificationRecord;
-use belfry_history::memory::MemoryHistory;
 use belfry_history::{CombinedStore, CombinedStoreDeps, LiveStore, Mover, Pairing, RecordHashes};
+use belfry_store_contract::memory_history::MemoryHistory;
 use futures::FutureExt;
 
 use super::faulty_history::{FaultyHistory, OutageKind};

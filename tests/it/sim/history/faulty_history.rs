@@ -14,7 +14,7 @@ use belfry_core::ports::history::{
 use belfry_core::ports::mirror::{MirrorHeader, MirrorRow};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
-use belfry_history::memory::MemoryHistory;
+use belfry_store_contract::memory_history::MemoryHistory;
 
 use super::cluster::spawn_awaited;
 use super::oracle::Ledger;

@@ -17,11 +17,11 @@ use belfry_core::store_format::StoreFormat;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Class, Delivery, NotificationId, Outcome, Reason, ReasonCode};
 use belfry_history::catch_up::{CatchUp, Replayer};
-use belfry_history::memory::MemoryHistory;
 use belfry_history::mirror::{Mirror, MirrorDeps};
 use belfry_history::{ChangeLog, CombinedStore, Mover};
 use belfry_service::broadcasts::fan_out;
 use belfry_service::{ServiceOptions, Services};
+use belfry_store_contract::memory_history::MemoryHistory;
 use belfry_templates::inputs::RenderInputs;
 use tokio::sync::watch;
 

@@ -16,11 +16,10 @@ use belfry_core::ports::history::{
 use belfry_core::ports::mirror::{MirrorHeader, MirrorRow};
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::support::MAX_STORED_DUPLICATES;
+use belfry_core::records::Result;
 use belfry_domain::{DeliveryId, NotificationId, State, UnixMs};
+use belfry_history::is_overdue;
 use parking_lot::{Mutex, MutexGuard};
-
-use crate::Result;
-use crate::store::is_overdue;
 
 const SCAN_PAGE_SIZE: usize = 200;
 
