@@ -1,6 +1,6 @@
 //! A request that has been prepared (validated and planned) but not yet stored.
 
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_domain::notification::ChannelSkipReason;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
@@ -20,7 +20,7 @@ pub struct Candidate {
     /// The fingerprint that an earlier release would have computed for this intent, if it differs from the current one.
     pub(super) legacy_fingerprint: Option<Fingerprint>,
     /// The planned notification, or why it is refused. Becomes `Ok(None)` once the notification is passed to the store.
-    pub(crate) plan: Result<Option<Box<NewNotification>>, Refusal>,
+    pub(crate) plan: Result<Option<Box<PlannedNotification>>, Refusal>,
     /// Passed on to the receipt if the notification is new.
     pub warnings: Warnings,
 }
@@ -32,7 +32,7 @@ impl Candidate {
         id: NotificationId,
         entry_point: EntryPoint,
         fingerprint: Fingerprint,
-        planned: Result<NewNotification, Refusal>,
+        planned: Result<PlannedNotification, Refusal>,
     ) -> Self {
         let planned = planned
             .map(|notification| Some(Box::new(notification)))
@@ -105,7 +105,7 @@ impl Candidate {
     }
 
     /// Returns the planned notification, or why it is refused.
-    pub fn into_planned(self) -> Result<NewNotification, Refusal> {
+    pub fn into_planned(self) -> Result<PlannedNotification, Refusal> {
         match self.plan {
             Ok(Some(notification)) => Ok(*notification),
             // Only happens after the plan was passed to the store.

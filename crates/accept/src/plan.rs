@@ -6,7 +6,7 @@ use belfry_core::crypto::secret::Secret;
 use belfry_core::message::hash_with_settings;
 use belfry_core::policy::Policy;
 use belfry_core::policy::routing::{RouteSubject, capable_substitute};
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_core::store_rules::collapse::collapse_groups_of;
 use belfry_domain::delivery::NewDelivery;
 use belfry_domain::device::DeviceApp;
@@ -82,7 +82,7 @@ pub fn plan(
     arrival: &Arrival,
     fingerprint: Fingerprint,
     context: PlanContext<'_>,
-) -> NewNotification {
+) -> PlannedNotification {
     let deliveries = plan_deliveries(&submission, id, arrival.via, context);
     plan_notification(submission, deliveries, id, arrival, fingerprint, context)
 }
@@ -94,7 +94,7 @@ pub(super) fn plan_notification(
     arrival: &Arrival,
     fingerprint: Fingerprint,
     context: PlanContext<'_>,
-) -> NewNotification {
+) -> PlannedNotification {
     let PlanContext { secret, caller, now, .. } = context;
     let class = submission.class;
     let last_expiry = deliveries.iter().map(|delivery| delivery.expires_at).max();
@@ -109,7 +109,7 @@ pub(super) fn plan_notification(
     let has_attachments =
         submission.inputs.source.inline_content().is_some_and(|inline| !inline.attachments.is_empty());
     let attachments = if has_attachments { submission.inputs.detach_contents(&caller.owner()) } else { Vec::new() };
-    let mut planned = NewNotification {
+    let mut planned = PlannedNotification {
         attachments,
         entry_point: arrival.via,
         recipient_hash: recipient.as_deref().map(|name| address::recipient_hash(secret, &caller.owner(), name)),

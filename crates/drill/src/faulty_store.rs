@@ -11,7 +11,7 @@ use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::clock::{Clock, TaskSpawner};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
-    NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
+    Owner, PlannedNotification, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
     SmsSummary, WriteResult,
 };
 use belfry_core::ports::search::{SearchPage, SearchQuery};
@@ -53,7 +53,7 @@ impl FaultyStore {
     }
 
     /// Reports the batch as created immediately, and writes it to the store only after `WRITE_BEHIND_DELAY`.
-    fn write_behind(&self, batch: Vec<NewNotification>) -> Vec<AcceptResult> {
+    fn write_behind(&self, batch: Vec<PlannedNotification>) -> Vec<AcceptResult> {
         let results = batch.iter().map(|_| AcceptResult::Created).collect();
         let (inner, clock, lifecycle) = (self.inner.clone(), self.clock.clone(), self.lifecycle.clone());
         let delayed_write = async move {
@@ -119,7 +119,7 @@ fn requeue_as_unattempted(reclaim: &mut ReclaimRequest) {
 
 #[async_trait]
 impl DeliveryStore for FaultyStore {
-    async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {
+    async fn accept(&self, batch: Vec<PlannedNotification>) -> Result<Vec<AcceptResult>> {
         self.lifecycle.wait_until_running().await;
         if self.disabled_guard == Some(Guard::DurableBeforeReply) {
             return Ok(self.write_behind(batch));
@@ -131,7 +131,7 @@ impl DeliveryStore for FaultyStore {
         result
     }
 
-    async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
+    async fn accept_and_claim(&self, batch: Vec<PlannedNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
         if self.disabled_guard == Some(Guard::DurableBeforeReply) {
             return Ok(offer.decline(self.accept(batch).await?));
         }

@@ -10,7 +10,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::Policy;
 use belfry_core::ports::claim_at_accept::{ClaimOffer, LocalWorker, PendingAccept};
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_core::ports::deliveries::{Claim, DeliveryStore, MAX_BATCH_ITEMS, NewNotification};
+use belfry_core::ports::deliveries::{Claim, DeliveryStore, MAX_BATCH_ITEMS, PlannedNotification};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::pause::{self, Pause};
 use belfry_domain::subject::CallSubject;
@@ -66,8 +66,8 @@ impl LocalWorker for EngineState {
     fn try_accept(
         self: Arc<Self>,
         store: &Arc<dyn DeliveryStore>,
-        batch: Vec<NewNotification>,
-    ) -> Result<PendingAccept, Vec<NewNotification>> {
+        batch: Vec<PlannedNotification>,
+    ) -> Result<PendingAccept, Vec<PlannedNotification>> {
         // Read the clock before the store request: this worker's lease must end no later than the store's.
         let requested_at = self.deps.clock.monotonic();
         let Some((offer, reservations)) = self.make_offer(&batch, requested_at) else { return Err(batch) };
@@ -90,7 +90,7 @@ impl LocalWorker for EngineState {
 
 impl EngineState {
     /// Reserves capacity for every delivery that this worker could send now. Returns `None` if there is none.
-    fn make_offer(&self, batch: &[NewNotification], now: MonotonicTime) -> Option<(ClaimOffer, Vec<Reservation>)> {
+    fn make_offer(&self, batch: &[PlannedNotification], now: MonotonicTime) -> Option<(ClaimOffer, Vec<Reservation>)> {
         let worker = self.accept_offers.worker.as_ref()?;
         if self.permits.has_too_many_pending_settles() || self.unanswered_offers.is_full() {
             return None;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::{CapLimit, CapStore, EndReservationRequest, ReserveRequest, ReserveResult};
-use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification};
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PlannedNotification};
 use belfry_domain::caps::{ReservationOutcome, required_reservations, reservation_key};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, Notification, State};
@@ -17,7 +17,7 @@ const TRIAL_RESERVATION_TTL: Duration = Duration::from_secs(10);
 /// The delivery (with its notification) that would be sent to a provider, if any.
 pub type PlannedCall<'a> = Option<(&'a Delivery, &'a Notification)>;
 
-pub fn first_unsuppressed_call(new_notification: &NewNotification) -> PlannedCall<'_> {
+pub fn first_unsuppressed_call(new_notification: &PlannedNotification) -> PlannedCall<'_> {
     Some((
         new_notification.deliveries.iter().find(|delivery| delivery.state != State::Suppressed)?,
         &new_notification.notification,

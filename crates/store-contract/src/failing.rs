@@ -74,7 +74,7 @@ impl FailingStore {
 
 #[async_trait]
 impl DeliveryStore for FailingStore {
-    async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+    async fn accept(&self, batch: Vec<PlannedNotification>) -> Result<Vec<AcceptResult>, StoreError> {
         let results = self.inner_or_fail().await?.accept(batch).await?;
         let created_count = results.iter().filter(|result| matches!(result, AcceptResult::Created)).count();
         self.accepted_count.fetch_add(created_count, Ordering::SeqCst);

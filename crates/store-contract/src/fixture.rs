@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use belfry_core::ports::claim_at_accept::ClaimOffer;
 use belfry_core::ports::deliveries::{
-    AcceptResult, Claim, ClaimBatch, ClaimRequest, CollapseGroup, MarkAttemptedRequest, NewNotification, Owner,
+    AcceptResult, Claim, ClaimBatch, ClaimRequest, CollapseGroup, MarkAttemptedRequest, Owner, PlannedNotification,
     ReclaimRequest, SettleRequest, WriteResult,
 };
 use belfry_core::ports::search::{NamedRecipient, SearchQuery};
@@ -35,12 +35,12 @@ pub fn acme() -> Owner {
 }
 
 /// Builds an intent with one email delivery. Tests modify the parts that matter to them.
-pub fn intent(harness: &Harness, key: &str) -> NewNotification {
+pub fn intent(harness: &Harness, key: &str) -> PlannedNotification {
     intent_for(harness, key, "acme", 1)
 }
 
 /// Builds an intent with `delivery_count` deliveries for the given tenant.
-pub fn intent_for(harness: &Harness, key: &str, tenant: &str, delivery_count: usize) -> NewNotification {
+pub fn intent_for(harness: &Harness, key: &str, tenant: &str, delivery_count: usize) -> PlannedNotification {
     let now = harness.now();
     let id = NotificationId::from_idempotency_key(tenant, "live", "keys", key);
     let notification = Notification {
@@ -78,7 +78,7 @@ pub fn intent_for(harness: &Harness, key: &str, tenant: &str, delivery_count: us
     };
     let deliveries: Vec<Delivery> =
         (0..delivery_count).map(|slot| Delivery::new(new_delivery(&notification, slot))).collect();
-    NewNotification {
+    PlannedNotification {
         entry_point: EntryPoint::Http,
         attachments: Vec::new(),
         inputs: format!("{{\"for\":\"{key}\"}}"),
@@ -110,19 +110,19 @@ fn new_delivery(notification: &Notification, slot: usize) -> NewDelivery {
 }
 
 /// Turns the intent's first delivery into an SMS.
-pub fn as_sms(mut intent: NewNotification, address_hash: &str) -> NewNotification {
+pub fn as_sms(mut intent: PlannedNotification, address_hash: &str) -> PlannedNotification {
     intent.deliveries[0].channel = ChannelKind::Sms;
     intent.deliveries[0].address_hash = address_hash.into();
     intent
 }
 
-pub fn in_lane(mut intent: NewNotification, lane: &Lane) -> NewNotification {
+pub fn in_lane(mut intent: PlannedNotification, lane: &Lane) -> PlannedNotification {
     intent.deliveries.iter_mut().for_each(|delivery| delivery.lane = lane.clone());
     intent
 }
 
 /// Schedules the intent's deliveries `ms` milliseconds after its creation.
-pub fn due_in(mut intent: NewNotification, ms: i64) -> NewNotification {
+pub fn due_in(mut intent: PlannedNotification, ms: i64) -> PlannedNotification {
     for delivery in &mut intent.deliveries {
         delivery.due_at = UnixMs(delivery.created_at.0 + ms);
         delivery.state = State::Scheduled { until: delivery.due_at };
@@ -130,14 +130,14 @@ pub fn due_in(mut intent: NewNotification, ms: i64) -> NewNotification {
     intent
 }
 
-pub fn in_collapse_group(mut intent: NewNotification, group: &str, version: i64) -> NewNotification {
+pub fn in_collapse_group(mut intent: PlannedNotification, group: &str, version: i64) -> PlannedNotification {
     let group = Some(CollapseGroup { group: group.into(), version });
     intent.collapse_groups = vec![group; intent.deliveries.len()];
     intent
 }
 
 /// Addresses the intent to a named recipient.
-pub fn to_recipient(mut intent: NewNotification, name: &str) -> NewNotification {
+pub fn to_recipient(mut intent: PlannedNotification, name: &str) -> PlannedNotification {
     intent.recipient_hash = Some(weak_hash(name));
     intent.notification.recipient = Some(name.into());
     intent
@@ -153,7 +153,7 @@ pub(crate) fn weak_hash(name: &str) -> String {
     format!("{:0<32}", hex(name.as_bytes().get(..4).unwrap_or_default()))
 }
 
-pub fn with_template(mut intent: NewNotification, version: &str) -> NewNotification {
+pub fn with_template(mut intent: PlannedNotification, version: &str) -> PlannedNotification {
     let template = TemplateRef { name: "hello".into(), version: version.into(), locale: "en".into() };
     intent.notification.template = Some(template);
     intent
@@ -184,7 +184,7 @@ pub fn claim_request(nonce: u64, limit: u16) -> ClaimRequest {
 }
 
 /// Builds an offer to claim every delivery of `batch` as it is accepted.
-pub fn offer_all(nonce: u64, batch: &[NewNotification]) -> ClaimOffer {
+pub fn offer_all(nonce: u64, batch: &[PlannedNotification]) -> ClaimOffer {
     let positions = batch.iter().enumerate().flat_map(|(notification_index, intent)| {
         (0..intent.deliveries.len()).map(move |delivery_index| (notification_index, delivery_index))
     });
@@ -198,13 +198,13 @@ pub fn query_all(owner: Owner) -> SearchQuery {
 /// Wrappers of the store operations. If the harness has a history store, finished records are moved to it after each
 /// write.
 impl Harness {
-    pub async fn accept(&self, intent: NewNotification) -> AcceptResult {
+    pub async fn accept(&self, intent: PlannedNotification) -> AcceptResult {
         let mut results = self.accept_batch(vec![intent]).await;
         assert_eq!(results.len(), 1);
         results.remove(0)
     }
 
-    pub async fn accept_batch(&self, batch: Vec<NewNotification>) -> Vec<AcceptResult> {
+    pub async fn accept_batch(&self, batch: Vec<PlannedNotification>) -> Vec<AcceptResult> {
         let notifications: Vec<_> = batch.iter().map(|intent| intent.notification.clone()).collect();
         let results = self.records().accept(batch).await.unwrap();
         for (notification, result) in notifications.iter().zip(&results) {
@@ -223,12 +223,12 @@ impl Harness {
     }
 
     /// Accepts an intent and asserts that it is new.
-    pub async fn create(&self, intent: NewNotification) {
+    pub async fn create(&self, intent: PlannedNotification) {
         assert!(matches!(self.accept(intent).await, AcceptResult::Created));
     }
 
     /// Accepts an intent with an offer to claim its deliveries, and returns the claims that were granted.
-    pub async fn accept_and_claim(&self, nonce: u64, intent: NewNotification) -> Vec<Claim> {
+    pub async fn accept_and_claim(&self, nonce: u64, intent: PlannedNotification) -> Vec<Claim> {
         let batch = vec![intent];
         let offer = offer_all(nonce, &batch);
         let accepted = self.records().accept_and_claim(batch, offer).await.unwrap();

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
-use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, NewNotification};
+use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, PlannedNotification};
 use belfry_core::ports::support::DuplicateRequest;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::notification::NotificationRecord;
@@ -136,7 +136,7 @@ fn take_next_round(pending: &mut Vec<ShardAcceptRequest>, shard_count: usize) ->
 
 impl AcceptItem {
     fn new(
-        new_notification: &NewNotification,
+        new_notification: &PlannedNotification,
         position: u64,
         waiting_deliveries: Vec<WaitingDelivery>,
         offer: Option<&ClaimOffer>,
@@ -188,7 +188,7 @@ impl RedisStore {
     /// [`StoreError`]. Part of the batch may have been stored anyway; a retry reports that part as duplicates.
     pub(super) async fn accept_all(
         &self,
-        mut batch: Vec<NewNotification>,
+        mut batch: Vec<PlannedNotification>,
         offer: Option<&ClaimOffer>,
     ) -> Result<AcceptedBatch> {
         let now = self.clock.now();
@@ -334,7 +334,7 @@ fn send_results(requests: impl Iterator<Item = ShardAcceptRequest>, result: Resu
 /// deduplication window. `batch` has the same order as `results`.
 fn collapse_groups_to_update(
     results: &[AcceptItemResult],
-    batch: &mut [NewNotification],
+    batch: &mut [PlannedNotification],
 ) -> Vec<(CollapseGroup, UnixMs)> {
     let mut groups = Vec::new();
     for (result, new_notification) in results.iter().zip(batch) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::claim_at_accept::ClaimOffer;
-use belfry_core::ports::deliveries::{ClaimToken, NewNotification};
+use belfry_core::ports::deliveries::{ClaimToken, PlannedNotification};
 use belfry_domain::{DeliveryId, Lane, UnixMs};
 
 use crate::arg_list::ArgList;
@@ -38,7 +38,7 @@ pub(super) struct WaitingDelivery {
 impl WaitingDelivery {
     /// Lists the waiting deliveries of the notification at `index` in its batch.
     pub(super) fn list(
-        new_notification: &NewNotification,
+        new_notification: &PlannedNotification,
         index: usize,
         offer: Option<&ClaimOffer>,
         now: UnixMs,

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{ClaimToken, CollapseGroup, NewNotification};
+use belfry_core::ports::deliveries::{ClaimToken, CollapseGroup, PlannedNotification};
 use belfry_domain::delivery::StateName;
 use belfry_domain::endpoint::QUEUE_SEPARATOR;
 use belfry_domain::{Delivery, DeliveryId, Key, Notification, NotificationId, State, UnixMs};
@@ -282,7 +282,7 @@ impl EncodedNotification {
     ///
     /// # Errors
     /// [`StoreError`] if a length or count exceeds what the format can represent.
-    pub fn new(new_notification: &NewNotification) -> Result<Self> {
+    pub fn new(new_notification: &PlannedNotification) -> Result<Self> {
         let delivery_count = u8::try_from(new_notification.deliveries.len()).map_err(|_| {
             StoreError::Unavailable(
                 format!("too many deliveries in one notification: {}", new_notification.deliveries.len()).into(),
@@ -314,7 +314,11 @@ impl EncodedNotification {
     }
 }
 
-fn encode_new_notification(new_notification: &NewNotification, delivery_count: u8, owner_hash: u64) -> Result<Vec<u8>> {
+fn encode_new_notification(
+    new_notification: &PlannedNotification,
+    delivery_count: u8,
+    owner_hash: u64,
+) -> Result<Vec<u8>> {
     use layout::notification as field;
     let notification = &new_notification.notification;
     let end_times: Option<Vec<UnixMs>> = new_notification.deliveries.iter().map(|delivery| delivery.ended_at).collect();

@@ -9,7 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
-    NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
+    Owner, PlannedNotification, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
     SmsSummary, WriteResult,
 };
 use belfry_core::ports::search::{SearchPage, SearchQuery};
@@ -27,12 +27,12 @@ impl DeliveryStore for RedisStore {
         self.mark_outdated();
     }
 
-    async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {
+    async fn accept(&self, batch: Vec<PlannedNotification>) -> Result<Vec<AcceptResult>> {
         self.ensure_clock_in_sync()?;
         Ok(self.accept_all(batch, None).await?.results)
     }
 
-    async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
+    async fn accept_and_claim(&self, batch: Vec<PlannedNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
         self.ensure_clock_in_sync()?;
         if self.loss_gate.refuses_claims() {
             let results = self.accept_all(batch, None).await?.results;

@@ -2,7 +2,7 @@
 
 use crate::errors::DbError;
 use belfry_core::ports::claim_at_accept::ClaimOffer;
-use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, DueUrgency, NewNotification, Owner};
+use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, DueUrgency, Owner, PlannedNotification};
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, UnixMs};
 use rusqlite::params;
@@ -37,7 +37,7 @@ struct DeliveryRowLinks {
 /// writer thread.
 #[derive(Clone)]
 pub struct NewNotificationRows {
-    input: NewNotification,
+    input: PlannedNotification,
     notification_json: String,
     delivery_jsons: Vec<String>,
 }
@@ -45,12 +45,12 @@ pub struct NewNotificationRows {
 impl NewNotificationRows {
     /// # Errors
     /// [`DbError`] if a row cannot be serialized as JSON.
-    pub fn new(input: NewNotification) -> Result<Self> {
+    pub fn new(input: PlannedNotification) -> Result<Self> {
         let delivery_jsons = input.deliveries.iter().map(rows::to_json).collect::<Result<_>>()?;
         Ok(Self { notification_json: rows::to_json(&input.notification)?, delivery_jsons, input })
     }
 
-    pub fn into_input(self) -> NewNotification {
+    pub fn into_input(self) -> PlannedNotification {
         self.input
     }
 }
@@ -175,7 +175,7 @@ impl SqliteCore {
     fn grant_claim(
         &mut self,
         progress: &mut OfferProgress<'_>,
-        input: &NewNotification,
+        input: &PlannedNotification,
         delivery_index: usize,
         seq: i64,
     ) -> Result<bool> {

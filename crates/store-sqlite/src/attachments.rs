@@ -70,7 +70,7 @@ mod tests {
     use super::super::tests::StoppedClock;
     use super::super::upgrade_tests::{downgrade_to, new_notification};
     use super::*;
-    use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
+    use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, PlannedNotification};
 
     #[tokio::test]
     async fn upgrade_from_layout_8_preserves_inputs_and_stores_new_attachments_separately() {
@@ -79,7 +79,7 @@ mod tests {
         let open = || SqliteStore::open(&path, Arc::new(StoppedClock)).unwrap();
         let store = open();
         let with_inline_content =
-            NewNotification { inputs: "{\"base64\":\"YQ==\"}".into(), ..new_notification("before", None) };
+            PlannedNotification { inputs: "{\"base64\":\"YQ==\"}".into(), ..new_notification("before", None) };
         store.accept(vec![with_inline_content.clone()]).await.unwrap();
         store.close().await;
         drop(downgrade_to(&path, 8));
@@ -91,7 +91,7 @@ mod tests {
         let owner = Owner { tenant: "t".into(), environment: "live".into() };
         let attachment = AttachmentBlob::new(&owner, b"content".to_vec());
         let with_attachment =
-            NewNotification { attachments: vec![attachment.clone()], ..new_notification("after", None) };
+            PlannedNotification { attachments: vec![attachment.clone()], ..new_notification("after", None) };
         store.accept(vec![with_attachment.clone()]).await.unwrap();
         store.close().await;
         // Reopen to read what was persisted.

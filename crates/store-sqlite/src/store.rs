@@ -15,8 +15,8 @@ use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MAX_BATCH_ITEMS,
-    MarkAttemptedRequest, NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult,
-    SettleRequest, SmsSummary, WriteResult,
+    MarkAttemptedRequest, Owner, PlannedNotification, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest,
+    RenewResult, SettleRequest, SmsSummary, WriteResult,
 };
 use belfry_core::ports::holds::{HeldPage, HoldStore};
 use belfry_core::ports::installation::InstallationStore;
@@ -109,12 +109,12 @@ impl SqliteStore {
 
 #[async_trait]
 impl DeliveryStore for SqliteStore {
-    async fn accept(&self, batch: Vec<NewNotification>) -> StoreResult<Vec<AcceptResult>> {
+    async fn accept(&self, batch: Vec<PlannedNotification>) -> StoreResult<Vec<AcceptResult>> {
         let batch = batch.into_iter().map(NewNotificationRows::new).collect::<Result<Vec<_>>>()?;
         self.executor.write(OnDisk, move |db, _| db.accept(&batch)).await
     }
 
-    async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> StoreResult<AcceptedBatch> {
+    async fn accept_and_claim(&self, batch: Vec<PlannedNotification>, offer: ClaimOffer) -> StoreResult<AcceptedBatch> {
         let batch = batch.into_iter().map(NewNotificationRows::new).collect::<Result<Vec<_>>>()?;
         let request = Arc::new((batch, offer));
         let shared_request = request.clone();

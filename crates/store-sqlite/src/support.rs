@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use belfry_core::ports::caps::CapLimit;
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_core::ports::holds::HeldPage;
 use belfry_core::ports::support::{CapUsage, DuplicateRequest, MAX_STORED_DUPLICATES, SupportStore};
 use belfry_domain::{NotificationId, UnixMs};
@@ -28,7 +28,12 @@ CREATE INDEX by_provider_ref ON deliveries (provider_ref) WHERE provider_ref IS 
 ";
 
 impl SqliteCore {
-    pub(super) fn record_duplicate(&self, seq: i64, duplicate_number: u32, duplicate: &NewNotification) -> Result<()> {
+    pub(super) fn record_duplicate(
+        &self,
+        seq: i64,
+        duplicate_number: u32,
+        duplicate: &PlannedNotification,
+    ) -> Result<()> {
         self.conn.prepare_cached(sql::ADD_DUPLICATE)?.execute(params![
             seq,
             duplicate_number,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
-use belfry_core::ports::deliveries::{DeliveryStore, DueUrgency, NewNotification, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore, DueUrgency, Owner, PlannedNotification};
 use belfry_core::ports::installation::{InstallationStore, TemplateSnapshot};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::UnixMs;
@@ -88,7 +88,7 @@ async fn the_probe_fails_from_the_first_refused_write_until_space_is_freed() {
     let (_dir, store) = open_temp_store();
     store.probe().await.unwrap();
     set_max_pages(&store, 1).await;
-    let large_notification = |key| NewNotification { inputs: "x".repeat(20_000), ..new_notification(key, None) };
+    let large_notification = |key| PlannedNotification { inputs: "x".repeat(20_000), ..new_notification(key, None) };
     assert_eq!(expect_unavailable(store.accept(vec![large_notification("refused")]).await), "the disk is full");
     for _ in 0..3 {
         // A small write still succeeds, which must not be taken for recovery.

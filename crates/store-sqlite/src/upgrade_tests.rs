@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::caps::{CapLimit, CapStore, ReserveRequest, ReserveResult};
-use belfry_core::ports::deliveries::{DeliveryStore, NewNotification, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore, Owner, PlannedNotification};
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::recipients::{Profile, Recipient, RecipientStore};
 use belfry_core::ports::records::RecordStore;
@@ -208,7 +208,7 @@ async fn tenants_of_existing_keys_are_indexed_without_a_new_layout() {
     assert_eq!(read_layout_version(&rusqlite::Connection::open(&path).unwrap()), layout_before);
 }
 
-pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> NewNotification {
+pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> PlannedNotification {
     let notification = Notification {
         id: NotificationId::from_idempotency_key("t", "live", "keys", key),
         tenant: "t".into(),
@@ -244,7 +244,7 @@ pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> NewNotific
     };
     let recipient_hash = recipient.map(|_| "ab".repeat(16));
     let (deliveries, collapse_groups) = (Vec::new(), Vec::new());
-    NewNotification {
+    PlannedNotification {
         entry_point: EntryPoint::Http,
         notification,
         deliveries,

@@ -7,7 +7,7 @@ use belfry_accept::stored_recipients::RequestContext;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::claim_at_accept::{LocalWorker, PendingAccept};
-use belfry_core::ports::deliveries::{DeliveryStore, NewNotification};
+use belfry_core::ports::deliveries::{DeliveryStore, PlannedNotification};
 use belfry_core::ports::renderer::{MessageRenderError, MessageRenderer as _};
 use belfry_core::system::SystemRng;
 use belfry_domain::timeline::EntryPoint;
@@ -27,8 +27,8 @@ impl LocalWorker for BusyWorker {
     fn try_accept(
         self: Arc<Self>,
         _: &Arc<dyn DeliveryStore>,
-        batch: Vec<NewNotification>,
-    ) -> Result<PendingAccept, Vec<NewNotification>> {
+        batch: Vec<PlannedNotification>,
+    ) -> Result<PendingAccept, Vec<PlannedNotification>> {
         Err(batch)
     }
 }

@@ -105,7 +105,7 @@ impl FaultyStore {
     /// Implements `Bug::ClaimedAndQueued` and `Bug::DuplicateIsClaimed`: reports claims that the store has not granted.
     async fn accept_with_false_claims(
         &self,
-        batch: Vec<NewNotification>,
+        batch: Vec<PlannedNotification>,
         offer: ClaimOffer,
     ) -> Result<AcceptedBatch, StoreError> {
         let results = self.accept(batch.clone()).await?;
@@ -136,7 +136,7 @@ impl FaultyStore {
 
 #[async_trait]
 impl DeliveryStore for FaultyStore {
-    async fn accept(&self, mut batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+    async fn accept(&self, mut batch: Vec<PlannedNotification>) -> Result<Vec<AcceptResult>, StoreError> {
         if self.bug == Some(Bug::StepIdPerAttempt) {
             for new in &mut batch {
                 let id = NotificationId(self.randomize_key(new.notification.id.0));
@@ -177,7 +177,7 @@ impl DeliveryStore for FaultyStore {
 
     async fn accept_and_claim(
         &self,
-        batch: Vec<NewNotification>,
+        batch: Vec<PlannedNotification>,
         offer: ClaimOffer,
     ) -> Result<AcceptedBatch, StoreError> {
         match self.bug {

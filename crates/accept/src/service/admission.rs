@@ -8,7 +8,7 @@ use belfry_core::policy::Policy;
 use belfry_core::policy::consent::{Consent, ConsentQuery};
 use belfry_core::policy::holders::HolderSource as _;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_core::timeout::with_timeout;
 use belfry_domain::admission::{AdmissionRules, AdmissionVerdict};
 use belfry_domain::ending::{OutboxUse, Subject};
@@ -32,11 +32,11 @@ pub(super) struct ConsentCheck {
 }
 
 impl IntakeService {
-    pub(super) async fn check_consent(&self, batch: &mut [NewNotification]) -> ConsentCheck {
+    pub(super) async fn check_consent(&self, batch: &mut [PlannedNotification]) -> ConsentCheck {
         let policy = (self.platform.policy)();
         let (mut delivery_positions, mut queries) = (Vec::new(), Vec::new());
         for (item_index, new_notification) in batch.iter().enumerate() {
-            let NewNotification { notification, inputs, .. } = new_notification;
+            let PlannedNotification { notification, inputs, .. } = new_notification;
             let Some(class) = policy.classes.get(&notification.class) else { continue };
             for (delivery_index, delivery) in new_notification.deliveries.iter().enumerate() {
                 let mut query = ConsentQuery::new(delivery, notification, class.required)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::destination::DestinationMap;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification, Owner};
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner, PlannedNotification};
 use belfry_core::ports::digests::JoinSlotRequest;
 use belfry_domain::address_change::AddressRule;
 use belfry_domain::digest::{DigestRules, DigestSlot};
@@ -20,7 +20,7 @@ impl IntakeService {
     ///
     /// # Errors
     /// [`StoreError`]: nothing is accepted. Retrying completes the operation.
-    pub(super) async fn assign_digest_slots(&self, batch: &mut [NewNotification]) -> Result<(), StoreError> {
+    pub(super) async fn assign_digest_slots(&self, batch: &mut [PlannedNotification]) -> Result<(), StoreError> {
         let policy = (self.platform.policy)();
         let mut delivery_positions = Vec::new();
         let mut items = Vec::new();

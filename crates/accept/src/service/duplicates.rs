@@ -5,7 +5,7 @@ use std::time::Duration;
 use belfry_core::generation::is_test_environment;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_domain::notification::{Fingerprint, NotificationRecord, Tombstone};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
@@ -39,7 +39,7 @@ pub(super) struct IntentSummary {
 }
 
 impl IntentSummary {
-    pub(super) fn new(new_notification: &NewNotification, mut events: Vec<TelemetryEvent>) -> Self {
+    pub(super) fn new(new_notification: &PlannedNotification, mut events: Vec<TelemetryEvent>) -> Self {
         let notification = &new_notification.notification;
         if let Some(template) = &notification.template {
             let terminal_states = new_notification

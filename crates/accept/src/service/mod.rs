@@ -15,7 +15,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::policy::Policy;
 use belfry_core::ports::claim_at_accept::LocalWorker;
-use belfry_core::ports::deliveries::{DeliveryStore, NewNotification};
+use belfry_core::ports::deliveries::{DeliveryStore, PlannedNotification};
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::records::Result;
 use belfry_directory::Directory;
@@ -82,12 +82,12 @@ pub trait Intake: Send + Sync + 'static {
         arrival: &Arrival,
         fingerprint: Fingerprint,
         context: PlanContext<'_>,
-    ) -> NewNotification;
+    ) -> PlannedNotification;
 
     /// Suppresses the deliveries that may not be sent, using one lookup for the whole batch. If the lookup fails,
     /// nothing is suppressed here, since the sending worker checks again. Returns the telemetry to emit for each item
     /// once it is stored.
-    async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>>;
+    async fn apply_suppressions(&self, batch: &mut [PlannedNotification]) -> Vec<Vec<TelemetryEvent>>;
 
     /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) requests independently, and
     /// returns their outcomes in the same order.
@@ -183,11 +183,11 @@ impl Intake for IntakeService {
         arrival: &Arrival,
         fingerprint: Fingerprint,
         context: PlanContext<'_>,
-    ) -> NewNotification {
+    ) -> PlannedNotification {
         Self::plan(self, submission, id, arrival, fingerprint, context)
     }
 
-    async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
+    async fn apply_suppressions(&self, batch: &mut [PlannedNotification]) -> Vec<Vec<TelemetryEvent>> {
         self.check_consent(batch).await.events_by_item
     }
 

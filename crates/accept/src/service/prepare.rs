@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use belfry_core::policy::{Policy, Route};
-use belfry_core::ports::deliveries::{NewNotification, Owner};
+use belfry_core::ports::deliveries::{Owner, PlannedNotification};
 use belfry_directory::categories::find_class;
 use belfry_domain::notification::{Fingerprint, WorkflowOrigin};
 use belfry_domain::timeline::EntryPoint;
@@ -290,7 +290,7 @@ impl IntakeService {
         arrival: &Arrival,
         fingerprint: Fingerprint,
         context: PlanContext<'_>,
-    ) -> NewNotification {
+    ) -> PlannedNotification {
         let deliveries = plan_deliveries(&submission, id, arrival.via, context);
         let hashes = std::mem::take(&mut submission.content_hashes);
         let messages = std::mem::take(&mut submission.messages).into_iter().zip(hashes);

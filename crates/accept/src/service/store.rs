@@ -4,7 +4,7 @@ use std::sync::Weak;
 
 use belfry_core::observe::AcceptTrace;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{AcceptResult, NewNotification};
+use belfry_core::ports::deliveries::{AcceptResult, PlannedNotification};
 use belfry_domain::NotificationId;
 use belfry_request::caller::Caller;
 
@@ -93,9 +93,9 @@ impl IntakeService {
         candidates: &mut [Candidate],
     ) -> Result<Vec<BatchEntry>, StoreError> {
         let take_planned = |candidate: &mut Candidate| {
-            Some(NewNotification { entry_point: candidate.entry_point, ..*candidate.plan.as_mut().ok()?.take()? })
+            Some(PlannedNotification { entry_point: candidate.entry_point, ..*candidate.plan.as_mut().ok()?.take()? })
         };
-        let mut batch: Vec<NewNotification> = candidates.iter_mut().filter_map(take_planned).collect();
+        let mut batch: Vec<PlannedNotification> = candidates.iter_mut().filter_map(take_planned).collect();
         if batch.is_empty() {
             return Ok(Vec::new());
         }
@@ -148,7 +148,11 @@ impl IntakeService {
 
     /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise
     /// the worker returns the batch as `Err`, and the batch is stored directly.
-    async fn store_batch(&self, batch: Vec<NewNotification>, may_claim: bool) -> Result<Vec<AcceptResult>, StoreError> {
+    async fn store_batch(
+        &self,
+        batch: Vec<PlannedNotification>,
+        may_claim: bool,
+    ) -> Result<Vec<AcceptResult>, StoreError> {
         let store = &self.deliveries;
         let worker_result = match self.worker.get().filter(|_| may_claim).and_then(Weak::upgrade) {
             Some(worker) => worker.try_accept(store, batch),

@@ -4,7 +4,7 @@ use belfry_core::message::RenderedContent;
 use belfry_core::message::sms::count_sms_segments;
 use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{Policy, PolicySource};
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_domain::{ChannelKind, State};
 use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_templates::inputs::{ContentSource, RenderInputs};
@@ -53,7 +53,7 @@ pub(crate) fn check_placeholders(source: &ContentSource, warnings: &mut Warnings
 }
 
 /// Warns if a required message is suppressed on every channel. A copy to somebody else does not reach the recipient.
-pub(crate) fn check_suppressed(planned: &NewNotification, policy: &PolicySource, warnings: &mut Warnings) {
+pub(crate) fn check_suppressed(planned: &PlannedNotification, policy: &PolicySource, warnings: &mut Warnings) {
     let mut deliveries = planned.deliveries.iter();
     if deliveries.all(|delivery| delivery.state == State::Suppressed || delivery.is_cc_or_bcc())
         && policy().classes.get(&planned.notification.class).is_some_and(|class| class.required)
@@ -68,7 +68,7 @@ pub(crate) fn check_suppressed(planned: &NewNotification, policy: &PolicySource,
 }
 
 /// Warns if a batch has more messages for a provider than its rate limit allows before the last of them expires.
-pub(crate) fn check_rate_limits(batch: &[NewNotification], policy: &Policy, warnings: &mut Warnings) {
+pub(crate) fn check_rate_limits(batch: &[PlannedNotification], policy: &Policy, warnings: &mut Warnings) {
     for (name, plan) in policy.providers.iter().filter_map(|(name, provider)| Some((name, provider.pace.as_ref()?))) {
         // A later stage of an escalation is usually not needed.
         let deliveries = batch.iter().flat_map(|planned| &planned.deliveries).filter(|delivery| {

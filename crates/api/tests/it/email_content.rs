@@ -1,6 +1,6 @@
 //! Email addresses, alternative bodies and raw headers in requests.
 
-use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, PlannedNotification};
 use belfry_domain::NotificationId;
 use belfry_request::canonical::fingerprint;
 use belfry_request::json::parse;
@@ -45,7 +45,7 @@ async fn the_retry_of_a_stored_request_with_an_address_list_is_a_duplicate() {
     let mut record = scratch_app.store.read(&owner, id).await.unwrap().unwrap();
     record.notification.fingerprint =
         fingerprint(&app.services.platform.secret, &parse(body.to_string().as_bytes()).unwrap(), None);
-    let legacy_notification = NewNotification {
+    let legacy_notification = PlannedNotification {
         entry_point: record.notification.entry_point,
         notification: record.notification,
         deliveries: record.deliveries,

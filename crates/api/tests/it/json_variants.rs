@@ -1,6 +1,6 @@
 //! JSON variants that clients send: with a byte order mark, in UTF-16, and with `null` for absent members.
 
-use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, PlannedNotification};
 use belfry_request::canonical::fingerprint;
 use belfry_request::json::parse;
 use reqwest::Method;
@@ -97,7 +97,7 @@ async fn a_stored_request_with_a_null_webhook_body_is_still_a_duplicate() {
     let mut record = scratch_app.store.read(&owner, id).await.unwrap().unwrap();
     record.notification.fingerprint =
         fingerprint(&app.services.platform.secret, &parse(request.to_string().as_bytes()).unwrap(), None);
-    let legacy_notification = NewNotification {
+    let legacy_notification = PlannedNotification {
         entry_point: record.notification.entry_point,
         notification: record.notification,
         deliveries: record.deliveries,

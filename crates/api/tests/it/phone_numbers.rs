@@ -3,7 +3,7 @@
 
 use belfry_core::message::Address;
 use belfry_core::ports::clock::Clock as _;
-use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, PlannedNotification};
 use belfry_core::ports::recipients::{Profile, RecipientStore as _};
 use belfry_core::ports::suppressions::{SuppressionEntry, SuppressionStore as _};
 use belfry_domain::ChannelKind;
@@ -51,7 +51,7 @@ async fn store_legacy_sms(app: &TestApp, key: &str, number: &str) -> Value {
     record.deliveries[0].address_hash = hash_without_normalizing(app, number);
     let inputs =
         scratch_app.store.get_inputs(notification_id).await.unwrap().unwrap().replace(NORMALIZED_NUMBER, number);
-    let legacy_notification = NewNotification {
+    let legacy_notification = PlannedNotification {
         entry_point: record.notification.entry_point,
         notification: record.notification,
         deliveries: record.deliveries,

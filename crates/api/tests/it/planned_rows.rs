@@ -4,7 +4,7 @@
 
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
-use belfry_core::ports::deliveries::{NewNotification, Owner};
+use belfry_core::ports::deliveries::{Owner, PlannedNotification};
 use belfry_domain::UnixMs;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -54,8 +54,8 @@ async fn plan(app: &TestApp, name: &str, notification: Value, content_type: &str
     let broadcast = service.find(&owner, path.rsplit('/').next().unwrap().parse().unwrap()).await.unwrap().unwrap();
     let rows = service.plan_first_rows(&broadcast).await.unwrap().unwrap();
     assert_eq!(response.json()["broadcast"]["rows"], rows.len(), "{name}: a row was refused");
-    let describe = |(line, row): (u64, NewNotification)| {
-        let NewNotification { notification, deliveries, inputs, recipient_hash, collapse_groups, .. } = row;
+    let describe = |(line, row): (u64, PlannedNotification)| {
+        let PlannedNotification { notification, deliveries, inputs, recipient_hash, collapse_groups, .. } = row;
         let text = format!(
             "# {name}, line {line}\n{}\n{}\n{inputs}\n{recipient_hash:?} {collapse_groups:?}\n",
             json!(notification),

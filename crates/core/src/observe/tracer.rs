@@ -6,7 +6,7 @@ use std::time::Duration;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::{Delivery, NotificationId, Outcome, UnixMs};
 
-use crate::ports::deliveries::{AcceptResult, Claim, NewNotification};
+use crate::ports::deliveries::{AcceptResult, Claim, PlannedNotification};
 
 /// Trace data of an intent, retained while the store call that accepts it is in progress.
 pub struct AcceptTrace {
@@ -20,7 +20,7 @@ pub struct AcceptTrace {
 
 impl AcceptTrace {
     #[must_use]
-    pub fn new(NewNotification { notification, .. }: &NewNotification) -> Self {
+    pub fn new(PlannedNotification { notification, .. }: &PlannedNotification) -> Self {
         let (class, traceparent) = (notification.class.clone(), notification.traceparent.clone());
         Self {
             id: notification.id,

@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 
 use super::StoreError;
 use super::clock::TaskSpawner;
-use super::deliveries::{AcceptResult, Claim, ClaimToken, DeliveryStore, NewNotification};
+use super::deliveries::{AcceptResult, Claim, ClaimToken, DeliveryStore, PlannedNotification};
 
 /// A worker's offer to send some deliveries of a batch that is being accepted.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ pub struct AcceptedBatch {
     pub claims: Vec<Option<Box<Claim>>>,
 }
 
-impl NewNotification {
+impl PlannedNotification {
     /// Whether `delivery`, one of this notification's, may skip the queue. It must be due, and depend on no other
     /// record: a collapse group's newest version, a digest or an earlier escalation stage.
     #[must_use]
@@ -66,12 +66,12 @@ impl ClaimOffer {
     #[must_use]
     pub fn build_claims(
         &self,
-        batch: impl IntoIterator<Item = NewNotification>,
+        batch: impl IntoIterator<Item = PlannedNotification>,
         fences: &[Option<u64>],
     ) -> Vec<Option<Box<Claim>>> {
         let mut claims = vec![None; self.deliveries.len()];
         for (notification_index, new_notification) in batch.into_iter().enumerate() {
-            let NewNotification { notification, deliveries, inputs, .. } = new_notification;
+            let PlannedNotification { notification, deliveries, inputs, .. } = new_notification;
             let granted_deliveries = deliveries.into_iter().enumerate().filter_map(|(delivery_index, delivery)| {
                 let position = self.position(notification_index, delivery_index)?;
                 Some((position, fences.get(position).copied().flatten()?, delivery))
@@ -111,8 +111,8 @@ pub trait LocalWorker: Send + Sync + 'static {
     fn try_accept(
         self: Arc<Self>,
         store: &Arc<dyn DeliveryStore>,
-        batch: Vec<NewNotification>,
-    ) -> Result<PendingAccept, Vec<NewNotification>>;
+        batch: Vec<PlannedNotification>,
+    ) -> Result<PendingAccept, Vec<PlannedNotification>>;
 }
 
 type AcceptReply = Result<Vec<AcceptResult>, StoreError>;

@@ -21,7 +21,7 @@ pub const MAX_BATCH_ITEMS: usize = 128;
 
 /// A new notification with its planned deliveries and the inputs that its messages are rendered from.
 #[derive(Clone, Debug)]
-pub struct NewNotification {
+pub struct PlannedNotification {
     pub notification: Notification,
     /// The entry point to record if this turns out to be a duplicate.
     pub entry_point: EntryPoint,
@@ -84,7 +84,7 @@ pub struct Claim {
     /// In state `sending`, at its new `rev`.
     pub delivery: Delivery,
     pub notification: Notification,
-    /// See [`NewNotification::inputs`]. `None` once purged.
+    /// See [`PlannedNotification::inputs`]. `None` once purged.
     pub inputs: Option<String>,
     pub token: ClaimToken,
     /// The newest version accepted in the delivery's collapse group.
@@ -318,18 +318,18 @@ pub trait DeliveryStore: Send + Sync + 'static {
     }
 
     /// Stores new notifications; durable on return. A known id changes nothing except its duplicate count.
-    async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError>;
+    async fn accept(&self, batch: Vec<PlannedNotification>) -> Result<Vec<AcceptResult>, StoreError>;
 
     /// Like [`Self::accept`], but stores offered deliveries as already claimed, exactly as [`Self::claim`] would leave
     /// them. A claim is granted only if the notification is created by this call, the delivery qualifies
-    /// ([`NewNotification::may_claim_at_accept`]), no other delivery is due in its lane, and claiming is not suspended
+    /// ([`PlannedNotification::may_claim_at_accept`]), no other delivery is due in its lane, and claiming is not suspended
     /// by a post-restore hold or by the quiet period after a store failover. The other deliveries are queued.
     ///
     /// After an error, the store may have granted claims without the worker knowing. The worker releases them using the
     /// offer's nonce.
     async fn accept_and_claim(
         &self,
-        batch: Vec<NewNotification>,
+        batch: Vec<PlannedNotification>,
         offer: ClaimOffer,
     ) -> Result<AcceptedBatch, StoreError> {
         Ok(offer.decline(self.accept(batch).await?))
@@ -402,7 +402,7 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// Returns the record that a delivery belongs to, or `None` if it is absent or another owner's.
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>, StoreError>;
 
-    /// Returns the notification's [render inputs](NewNotification::inputs), unless they were purged.
+    /// Returns the notification's [render inputs](PlannedNotification::inputs), unless they were purged.
     async fn get_inputs(&self, id: NotificationId) -> Result<Option<String>, StoreError>;
 
     /// Returns the contents of attachments that the notification's inputs refer to, in the order of `ids` (at most

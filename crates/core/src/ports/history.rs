@@ -100,9 +100,9 @@ pub struct RestoreRequest {
     pub whole: WholeRecord,
     /// The revision that the moved tombstone must have.
     pub moved_revision: u64,
-    /// As in [`NewNotification`](super::deliveries::NewNotification), for the search index.
+    /// As in [`PlannedNotification`](super::deliveries::PlannedNotification), for the search index.
     pub recipient_hash: Option<String>,
-    /// As in [`NewNotification`](super::deliveries::NewNotification), so that a delivery with an outdated collapse
+    /// As in [`PlannedNotification`](super::deliveries::PlannedNotification), so that a delivery with an outdated collapse
     /// version is still superseded if it is sent again. See
     /// [`collapse_groups_of`](crate::store_rules::collapse::collapse_groups_of).
     pub collapse_groups: Vec<Option<CollapseGroup>>,

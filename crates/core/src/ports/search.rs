@@ -17,7 +17,7 @@ pub const MAX_SCANNED_RECORDS: usize = 2_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedRecipient {
     pub name: String,
-    /// [`NewNotification::recipient_hash`](super::deliveries::NewNotification::recipient_hash).
+    /// [`PlannedNotification::recipient_hash`](super::deliveries::PlannedNotification::recipient_hash).
     pub hash: String,
 }
 

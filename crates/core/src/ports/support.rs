@@ -9,7 +9,7 @@ use belfry_domain::{NotificationId, UnixMs};
 
 use super::StoreError;
 use super::caps::CapLimit;
-use super::deliveries::NewNotification;
+use super::deliveries::PlannedNotification;
 use super::holds::HeldPage;
 
 /// Number of most recent duplicates stored per notification; all are counted.
@@ -27,7 +27,7 @@ pub struct DuplicateRequest {
 impl DuplicateRequest {
     /// Encodes the line that a store saves for a `duplicate` of a known id.
     #[must_use]
-    pub fn encode_line(duplicate: &NewNotification) -> String {
+    pub fn encode_line(duplicate: &PlannedNotification) -> String {
         let notification = &duplicate.notification;
         format_line(notification.created_at, duplicate.entry_point, notification.requested_by.as_deref())
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Document;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{NewNotification, Owner};
+use belfry_core::ports::deliveries::{Owner, PlannedNotification};
 use belfry_core::timeout::with_timeout;
 use belfry_domain::{ChannelKind, Key, UnixMs};
 use parking_lot::{Mutex, MutexGuard};
@@ -72,13 +72,13 @@ impl UsageStore {
     }
 
     /// Returns what to pass to [`Self::record`], which is usually nothing. Concurrent callers get different entries.
-    pub fn take_due(&self, batch: &[NewNotification]) -> Vec<UsageEntry> {
+    pub fn take_due(&self, batch: &[PlannedNotification]) -> Vec<UsageEntry> {
         let mut next_writes = self.next_writes();
         if next_writes.len() >= MAX_CACHED_ENTRIES {
             next_writes.clear();
         }
         let mut entries = Vec::new();
-        for NewNotification { notification, deliveries, .. } in batch {
+        for PlannedNotification { notification, deliveries, .. } in batch {
             let category = notification.category();
             for channel in deliveries.iter().map(|delivery| delivery.channel) {
                 let cache_key =

@@ -2,7 +2,7 @@
 //! history store only supplies the original response, under a short timeout.
 
 use belfry_core::observe::HistoryEvent;
-use belfry_core::ports::deliveries::{AcceptResult, MAX_BATCH_ITEMS, NewNotification};
+use belfry_core::ports::deliveries::{AcceptResult, MAX_BATCH_ITEMS, PlannedNotification};
 use belfry_core::ports::history::{LiveState, MovedDuplicate};
 use belfry_core::ports::support::DuplicateRequest;
 use belfry_domain::NotificationId;
@@ -11,8 +11,8 @@ use super::CombinedStore;
 use crate::breaker::CallKind;
 
 /// Returns, for each request, the details to record if it turns out to be a duplicate.
-pub(super) fn to_potential_duplicates(batch: &[NewNotification]) -> Vec<MovedDuplicate> {
-    let to_duplicate = |new_notification: &NewNotification| MovedDuplicate {
+pub(super) fn to_potential_duplicates(batch: &[PlannedNotification]) -> Vec<MovedDuplicate> {
+    let to_duplicate = |new_notification: &PlannedNotification| MovedDuplicate {
         id: new_notification.notification.id,
         request_hash: new_notification.notification.fingerprint.request_hash.clone(),
         request: DuplicateRequest {

@@ -34,7 +34,7 @@ pub trait LiveStore: DeliveryStore + RetentionStore + SupportStore + JournalStor
 impl<S: DeliveryStore + RetentionStore + SupportStore + JournalStore + LiveRecordStore> LiveStore for S {}
 
 /// The keyed hashes that a record was accepted with; see
-/// [`NewNotification`](belfry_core::ports::deliveries::NewNotification). They are recomputed when the record
+/// [`PlannedNotification`](belfry_core::ports::deliveries::PlannedNotification). They are recomputed when the record
 /// is restored to the live store.
 pub struct RecordHashes {
     pub recipient_hash: Option<String>,

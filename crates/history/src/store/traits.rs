@@ -11,7 +11,7 @@ use belfry_core::ports::changes::{Change, CompletedErasure};
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
-    NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
+    Owner, PlannedNotification, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
     SmsSummary, WriteResult,
 };
 use belfry_core::ports::holds::HeldPage;
@@ -37,14 +37,14 @@ impl DeliveryStore for CombinedStore {
         Some(self.status())
     }
 
-    async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {
+    async fn accept(&self, batch: Vec<PlannedNotification>) -> Result<Vec<AcceptResult>> {
         let potential_duplicates = duplicates::to_potential_duplicates(&batch);
         let mut results = self.live.accept(batch).await?;
         self.answer_duplicates(&potential_duplicates, &mut results).await;
         Ok(results)
     }
 
-    async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
+    async fn accept_and_claim(&self, batch: Vec<PlannedNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
         let potential_duplicates = duplicates::to_potential_duplicates(&batch);
         let mut accepted = self.live.accept_and_claim(batch, offer).await?;
         self.answer_duplicates(&potential_duplicates, &mut accepted.results).await;

@@ -8,7 +8,7 @@ use belfry_accept::refusal::Refusal;
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, MAX_REPORTED_ROWS, RowProblem};
 use belfry_domain::{ChannelKind, Delivery, NotificationId, State};
 use belfry_request::warnings::Warnings;
@@ -82,7 +82,7 @@ pub struct BroadcastPreview {
 }
 
 impl BroadcastPreview {
-    fn add_sendable(&mut self, policy: &Policy, row: &NewNotification, gap: Option<RowProblem>) {
+    fn add_sendable(&mut self, policy: &Policy, row: &PlannedNotification, gap: Option<RowProblem>) {
         self.sendable_count += 1;
         self.sendable_ids.push(row.notification.id);
         self.sendable_hashes.push(row.notification.fingerprint.request_hash.chars().take(8).collect());
@@ -170,7 +170,7 @@ impl BroadcastService {
     pub async fn plan_first_rows(
         &self,
         broadcast: &Broadcast,
-    ) -> Result<Result<Vec<(u64, NewNotification)>, BroadcastError>, StoreError> {
+    ) -> Result<Result<Vec<(u64, PlannedNotification)>, BroadcastError>, StoreError> {
         let Some(audience) = broadcast.audience else { return Ok(Err(BroadcastError::NoAudience)) };
         let content = self.store.get_broadcast_content(&broadcast_owner(broadcast), broadcast.id).await?;
         let content = BroadcastContent::of_broadcast(broadcast, &content.ok_or_else(missing_audience_error)?)?;

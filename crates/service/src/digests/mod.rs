@@ -21,7 +21,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{AcceptResult, DeliveryStore, NewNotification, Owner, WriteResult};
+use belfry_core::ports::deliveries::{AcceptResult, DeliveryStore, Owner, PlannedNotification, WriteResult};
 use belfry_core::ports::digests::{DigestStore, DueSlot};
 use belfry_domain::digest::{DigestSlot, MERGE_GRACE_PERIOD};
 use belfry_domain::ending::OutboxUse;
@@ -82,7 +82,7 @@ struct SlotScan {
 
 /// Result of rendering and planning a digest.
 enum DigestPlan {
-    Planned(Box<NewNotification>),
+    Planned(Box<PlannedNotification>),
     /// Rendering the template timed out.
     RenderTimeout,
     /// Rendering failed; a digest with fewer items may succeed.
@@ -262,7 +262,11 @@ impl DigestService {
         Ok(people)
     }
 
-    async fn accept_digest(&self, digest: NewNotification, part: u32) -> Result<BTreeSet<NotificationId>, StoreError> {
+    async fn accept_digest(
+        &self,
+        digest: PlannedNotification,
+        part: u32,
+    ) -> Result<BTreeSet<NotificationId>, StoreError> {
         let mut batch = vec![digest];
         let events = self.intake.apply_suppressions(&mut batch).await.pop().unwrap_or_default();
         let notification = batch[0].notification.clone();
@@ -492,7 +496,7 @@ fn count_items_within_size_limit(items: &[DigestItem]) -> usize {
 }
 
 /// Gives a digest for a stored destination the address and lane of its item, whose inputs do not hold the URL.
-fn inherit_destination(digest: &mut NewNotification, item: &Delivery) {
+fn inherit_destination(digest: &mut PlannedNotification, item: &Delivery) {
     for delivery in digest.deliveries.iter_mut().filter(|delivery| delivery.destination_id().is_some()) {
         delivery.address_hash.clone_from(&item.address_hash);
         delivery.address_mask.clone_from(&item.address_mask);
@@ -502,7 +506,7 @@ fn inherit_destination(digest: &mut NewNotification, item: &Delivery) {
 }
 
 /// Makes a change of address that came after any of the items apply to the digest.
-fn inherit_profile_address(digest: &mut NewNotification, items: &[DigestItem]) {
+fn inherit_profile_address(digest: &mut PlannedNotification, items: &[DigestItem]) {
     let Some(oldest) = items.iter().find(|item| item.delivery().profile_read_at.is_some()) else { return };
     digest.notification.send_at = oldest.record.notification.send_at.filter(|at| *at <= digest.notification.created_at);
     digest.deliveries.iter_mut().for_each(|delivery| delivery.profile_read_at = oldest.delivery().profile_read_at);

@@ -2,7 +2,7 @@
 
 use belfry_accept::response::AcceptOutcome;
 use belfry_core::policy::event_routes::SourceRules;
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_core::ports::events::ReceivedMessage;
 use belfry_domain::UnixMs;
 use belfry_request::caller::Caller;
@@ -18,7 +18,7 @@ pub struct EventPreview {
     pub routed_events: Vec<RoutedEvent>,
     notes: RoutingNotes,
     /// The notifications, each with the event's own timestamp.
-    pub(crate) notifications: Vec<(NewNotification, Option<UnixMs>)>,
+    pub(crate) notifications: Vec<(PlannedNotification, Option<UnixMs>)>,
     /// Whether the event is older than the expiry of a triggered workflow's class.
     pub(crate) has_expired_trigger: bool,
 }

@@ -7,7 +7,7 @@ use belfry_core::message::Address;
 use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::copy::{BATCH_ITEMS, Export, Section};
-use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification, PurgeRequest};
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PlannedNotification, PurgeRequest};
 use belfry_core::ports::journal::JournalEntry;
 use belfry_core::ports::markers::Marker;
 use belfry_core::ports::recipients::Profile;
@@ -220,7 +220,7 @@ async fn every_notification_keeps_a_shared_attachment() {
     let (source, export) = new_source();
     let blob = AttachmentBlob::new(&acme(), b"terms".to_vec());
     let with_blob =
-        |number: u64| NewNotification { attachments: vec![blob.clone()], ..intent(&source, &number.to_string()) };
+        |number: u64| PlannedNotification { attachments: vec![blob.clone()], ..intent(&source, &number.to_string()) };
     for number in 0..12 {
         source.create(with_blob(number)).await;
         source.claim_and_finish(number, State::Delivered).await;

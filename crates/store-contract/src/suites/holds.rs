@@ -1,7 +1,7 @@
 //! Contract tests for [`belfry_core::ports::holds::HoldStore`], including that every claim respects a hold. A hold is
 //! placed after a backup is restored, and blocks the deliveries that were due by then.
 
-use belfry_core::ports::deliveries::{ClaimRequest, NewNotification, ReclaimRequest, WriteResult};
+use belfry_core::ports::deliveries::{ClaimRequest, PlannedNotification, ReclaimRequest, WriteResult};
 use belfry_domain::class::Class;
 use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
@@ -161,7 +161,7 @@ async fn create_varied_deliveries(h: &Harness) -> Vec<Delivery> {
     for index in 0..24 {
         let tenant = ["acme", "other", "third"][index % 3];
         let base_intent = intent_for(h, &format!("k{index}"), tenant, 1 + index % 2);
-        let mut intent: NewNotification = in_lane(base_intent, &lanes()[index / 2 % 3]);
+        let mut intent: PlannedNotification = in_lane(base_intent, &lanes()[index / 2 % 3]);
         intent.deliveries.iter_mut().filter(|_| index % 5 == 0).for_each(|delivery| delivery.expired_leases = 2);
         deliveries.extend(intent.deliveries.clone());
         h.create(intent).await;
@@ -206,7 +206,8 @@ async fn many_tenants_with_held_deliveries_do_not_block_new_ones(h: Harness) {
     // More tenants than a single claim scans.
     const TENANTS: usize = 600;
     let tenant_names: Vec<String> = (0..TENANTS).map(|index| format!("tenant{index:03}")).collect();
-    let held_intents: Vec<NewNotification> = tenant_names.iter().map(|tenant| intent_for(&h, "k", tenant, 1)).collect();
+    let held_intents: Vec<PlannedNotification> =
+        tenant_names.iter().map(|tenant| intent_for(&h, "k", tenant, 1)).collect();
     for batch in held_intents.chunks(100) {
         h.store.accept(batch.to_vec()).await.unwrap();
     }

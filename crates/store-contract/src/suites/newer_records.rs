@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use belfry_core::ports::deliveries::{NewNotification, SmsSummary, WriteResult};
+use belfry_core::ports::deliveries::{PlannedNotification, SmsSummary, WriteResult};
 use belfry_core::ports::pauses::{PauseId, PauseRecord};
 use belfry_domain::pause::PauseTarget;
 use belfry_domain::{ChannelKind, Delivery, KeyKind, State, derive_key};
@@ -61,7 +61,7 @@ fn edit_pause(h: &Harness, id: PauseId, known: &str, unknown: &str) {
     }
 }
 
-async fn create_newer(h: &Harness, intent: NewNotification) -> Delivery {
+async fn create_newer(h: &Harness, intent: PlannedNotification) -> Delivery {
     let delivery = intent.deliveries[0].clone();
     h.create(intent).await;
     make_newer(h, &delivery);

@@ -1,6 +1,6 @@
 //! Search index entries, in the format of `lua/record.lua`.
 
-use belfry_core::ports::deliveries::{NewNotification, Owner};
+use belfry_core::ports::deliveries::{Owner, PlannedNotification};
 use belfry_core::store_rules::search::{Label, address_hash_at_accept, labels_of};
 use belfry_domain::Delivery;
 use belfry_domain::delivery::StateName;
@@ -104,7 +104,7 @@ pub fn address_terms(owner: &Owner, delivery: &Delivery) -> Vec<u8> {
 }
 
 /// Returns the owner's hash and the concatenated index entries of a new record.
-pub fn index_entries(new_notification: &NewNotification) -> (u64, Vec<u8>) {
+pub fn index_entries(new_notification: &PlannedNotification) -> (u64, Vec<u8>) {
     let notification = &new_notification.notification;
     let owner = [notification.tenant.as_str(), notification.environment.as_str()];
     let entry_for =

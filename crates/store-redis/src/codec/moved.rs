@@ -3,7 +3,7 @@
 use belfry_core::message::attachments::DIGEST_LEN;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::copy::CopiedNotification;
-use belfry_core::ports::deliveries::{ActiveClaim, NewNotification};
+use belfry_core::ports::deliveries::{ActiveClaim, PlannedNotification};
 use belfry_core::ports::history::{LiveState, MovedTombstone, RestoreRequest, WholeRecord};
 use belfry_core::ports::support::MAX_STORED_DUPLICATES;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
@@ -62,8 +62,15 @@ pub fn encode_insert_args(copied: CopiedNotification) -> Result<Vec<Vec<u8>>> {
     let NotificationRecord { notification, deliveries, duplicate_count } = record;
     let (inputs, attachments) = content.map(|content| (content.inputs, content.attachments)).unwrap_or_default();
     let entry_point = notification.entry_point;
-    let new_notification =
-        NewNotification { notification, entry_point, deliveries, inputs, attachments, recipient_hash, collapse_groups };
+    let new_notification = PlannedNotification {
+        notification,
+        entry_point,
+        deliveries,
+        inputs,
+        attachments,
+        recipient_hash,
+        collapse_groups,
+    };
     let encoded = EncodedNotification::new(&new_notification)?;
 
     let mut search_terms = vec![LOW_BYTE_KIND, position.to_le_bytes()[0]];

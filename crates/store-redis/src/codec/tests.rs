@@ -57,7 +57,7 @@ fn a_notification_keeps_its_workflow_origin() {
     assert_eq!(super::notification::decode_notification_body(&body, fingerprint).unwrap(), notification);
 }
 
-fn sample_new_notification() -> NewNotification {
+fn sample_new_notification() -> PlannedNotification {
     let id = NotificationId::from_idempotency_key("acme", "live", "keys", "order-42/shipped");
     let notification = Notification {
         id,
@@ -109,7 +109,7 @@ fn sample_new_notification() -> NewNotification {
         device: None,
         via: EntryPoint::Http,
     });
-    NewNotification {
+    PlannedNotification {
         entry_point: EntryPoint::Http,
         notification,
         deliveries: vec![delivery],
@@ -121,7 +121,7 @@ fn sample_new_notification() -> NewNotification {
 }
 
 /// Returns the notification and delivery values with the prefixes that `accept.lua` adds.
-fn stored_values(intent: &NewNotification) -> (Vec<u8>, Vec<u8>) {
+fn stored_values(intent: &PlannedNotification) -> (Vec<u8>, Vec<u8>) {
     let encoded = EncodedNotification::new(intent).unwrap();
     let notification = [&[0; NOTIFICATION_PREFIX_LEN][..], &encoded.notification].concat();
     let delivery = [&[0; DELIVERY_PREFIX_LEN][..], &encoded.deliveries[0].value].concat();
@@ -156,7 +156,7 @@ fn recipient_and_excluded_devices_round_trip_and_take_no_space_when_absent() {
         ["1", "2"].map(|key| NotificationId::from_idempotency_key("acme", "live", "keys", key)).into();
     assert_eq!(read_notification(&stored_values(&with_recipient).0).unwrap().notification, with_recipient.notification);
     // The recipient adds exactly one index entry to the record.
-    let index_entries_of = |intent: &NewNotification| EncodedNotification::new(intent).unwrap().index_entries;
+    let index_entries_of = |intent: &PlannedNotification| EncodedNotification::new(intent).unwrap().index_entries;
     assert_eq!(index_entries_of(&with_recipient).len(), index_entries_of(&without_recipient).len() + 7);
     let other_entries: Vec<u8> =
         index_entries_of(&with_recipient).chunks(7).filter(|entry| entry[0] != b'p').flatten().copied().collect();

@@ -2,7 +2,7 @@
 
 use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::ports::copy::{Export, Section};
-use belfry_core::ports::deliveries::{DeliveryStore, NewNotification};
+use belfry_core::ports::deliveries::{DeliveryStore, PlannedNotification};
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::markers::Marker;
 use belfry_store_contract::fixture::{acme, intent};
@@ -38,7 +38,7 @@ async fn records_need_no_scan_and_a_shared_attachment_is_read_once_per_shard() {
     let blob = AttachmentBlob::new(&acme(), vec![7; SIZE]);
     for number in 0..20 {
         harness
-            .create(NewNotification { attachments: vec![blob.clone()], ..intent(&harness, &number.to_string()) })
+            .create(PlannedNotification { attachments: vec![blob.clone()], ..intent(&harness, &number.to_string()) })
             .await;
     }
     let [source, target] = [&from, &to].map(|server| RedisCopy::new(new_store(server), &[]));

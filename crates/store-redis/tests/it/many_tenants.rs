@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore};
-use belfry_core::ports::deliveries::{NewNotification, PurgeRequest};
+use belfry_core::ports::deliveries::{PlannedNotification, PurgeRequest};
 use belfry_core::ports::due::DueQuery;
 use belfry_domain::{State, UnixMs};
 use belfry_store_contract::fixture::{as_sms, due_in, intent_for, main_lane};
@@ -27,7 +27,7 @@ fn start_node(server: &RedisServer) -> Harness {
     Harness::with_store(open_store(server, &clock), &clock)
 }
 
-async fn accept_all(node: &Harness, intents: &[NewNotification]) {
+async fn accept_all(node: &Harness, intents: &[PlannedNotification]) {
     for batch in intents.chunks(128) {
         node.store.accept(batch.to_vec()).await.unwrap();
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_core::ports::history::{LiveRecordStore as _, LiveState};
 use belfry_core::ports::records::{
     CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction,
@@ -135,7 +135,7 @@ impl TwoStores {
     }
 
     /// Whether the failover will lose this accept.
-    pub fn loses(&self, batch: &[NewNotification]) -> bool {
+    pub fn loses(&self, batch: &[PlannedNotification]) -> bool {
         let is_lost = self.plan.lost_accepts.contains(&self.elapsed());
         self.lost_notifications.lock().unwrap().extend(batch.iter().filter(|_| is_lost).map(|new| new.notification.id));
         is_lost

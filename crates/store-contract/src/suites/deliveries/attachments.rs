@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
-use belfry_core::ports::deliveries::{AcceptResult, NewNotification, Owner, PurgeRequest};
+use belfry_core::ports::deliveries::{AcceptResult, Owner, PlannedNotification, PurgeRequest};
 use belfry_domain::{Delivery, NotificationId, State};
 
 use super::purge::{CONTENT_RETENTION_MS, purge};
@@ -27,7 +27,7 @@ fn content(seed: u8) -> Vec<u8> {
     (0..CONTENT_LEN).map(|index| seed.wrapping_mul(31).wrapping_add((index % 251) as u8)).collect()
 }
 
-fn with_attachments(mut intent: NewNotification, seeds: &[u8]) -> NewNotification {
+fn with_attachments(mut intent: PlannedNotification, seeds: &[u8]) -> PlannedNotification {
     let owner = Owner::from_notification(&intent.notification);
     intent.attachments = seeds.iter().map(|seed| AttachmentBlob::new(&owner, content(*seed))).collect();
     intent
@@ -41,7 +41,7 @@ fn same_shard_keys(tenant: &str) -> impl Iterator<Item = String> {
     keys.filter(move |key| shard(NotificationId::from_idempotency_key(&tenant, "live", "keys", key)) == 0)
 }
 
-fn attachment_id(intent: &NewNotification, index: usize) -> AttachmentId {
+fn attachment_id(intent: &PlannedNotification, index: usize) -> AttachmentId {
     intent.attachments[index].id
 }
 
@@ -55,7 +55,7 @@ fn assert_stored_count(h: &Harness, expected: usize) {
     );
 }
 
-async fn is_attachment_stored(h: &Harness, intent: &NewNotification, index: usize) -> bool {
+async fn is_attachment_stored(h: &Harness, intent: &PlannedNotification, index: usize) -> bool {
     let contents =
         h.records().get_attachments(intent.notification.id, vec![attachment_id(intent, index)]).await.unwrap();
     assert_eq!(contents.len(), 1);

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use belfry_core::ports::claim_at_accept::ClaimOffer;
-use belfry_core::ports::deliveries::{AcceptResult, Claim, ClaimToken, NewNotification, ReclaimRequest, WriteResult};
+use belfry_core::ports::deliveries::{
+    AcceptResult, Claim, ClaimToken, PlannedNotification, ReclaimRequest, WriteResult,
+};
 use belfry_domain::delivery::StateName;
 use belfry_domain::digest::{DigestMembership, DigestSlot};
 use belfry_domain::escalation::{EscalationStage, SkipCondition};
@@ -34,7 +36,7 @@ async fn claim_at_accept(h: &Harness, key: &str) -> Claim {
 }
 
 /// Accepts the batch and returns, for each offered delivery, whether it was claimed.
-async fn claimed_flags(h: &Harness, batch: Vec<NewNotification>, offer: ClaimOffer) -> Vec<bool> {
+async fn claimed_flags(h: &Harness, batch: Vec<PlannedNotification>, offer: ClaimOffer) -> Vec<bool> {
     h.records().accept_and_claim(batch, offer).await.unwrap().claims.iter().map(Option::is_some).collect()
 }
 

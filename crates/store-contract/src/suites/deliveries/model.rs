@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, CollapseGroup, LaneDepth, MAX_BATCH_ITEMS,
-    MarkAttemptedRequest, NewNotification, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, SettleRequest,
+    MarkAttemptedRequest, PlannedNotification, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, SettleRequest,
     WriteResult,
 };
 use belfry_domain::delivery::StateName;
@@ -63,7 +63,7 @@ impl Model {
         self.hold
     }
 
-    pub fn accept(&mut self, intent: &NewNotification) -> AcceptResult {
+    pub fn accept(&mut self, intent: &PlannedNotification) -> AcceptResult {
         let id = intent.notification.id;
         if let Some(existing) = self.notifications.iter_mut().find(|existing| existing.record.notification.id == id) {
             existing.record.duplicate_count += 1;

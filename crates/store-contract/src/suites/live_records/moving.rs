@@ -1,7 +1,7 @@
 //! Moving to the history store: finding finished records, exporting them and replacing them with tombstones.
 
 use belfry_core::message::attachments::AttachmentBlob;
-use belfry_core::ports::deliveries::{AcceptResult, NewNotification};
+use belfry_core::ports::deliveries::{AcceptResult, PlannedNotification};
 use belfry_core::ports::history::{LiveState, RecordContent};
 use belfry_domain::{Delivery, State, UnixMs};
 
@@ -41,7 +41,7 @@ async fn store_finished_records(h: &Harness) -> usize {
     7
 }
 
-fn ended_at_accept(h: &Harness, key: &str, state: State) -> NewNotification {
+fn ended_at_accept(h: &Harness, key: &str, state: State) -> PlannedNotification {
     let mut intent = intent(h, key);
     intent.deliveries[0].state = state;
     intent.deliveries[0].ended_at = Some(h.now());
@@ -113,7 +113,7 @@ async fn a_leased_record_is_offered_again_when_its_lease_ends(h: Harness) {
 
 async fn a_record_is_exported_whole_and_leaves_only_its_tombstone(h: Harness) {
     let attachments = [b"one", b"two"].map(|content| AttachmentBlob::new(&acme(), content.to_vec())).to_vec();
-    let new_intent = NewNotification { attachments: attachments.clone(), ..as_sms(intent(&h, "k"), "phone") };
+    let new_intent = PlannedNotification { attachments: attachments.clone(), ..as_sms(intent(&h, "k"), "phone") };
     h.create(new_intent.clone()).await;
     h.accept(new_intent.clone()).await;
     h.claim_and_finish(1, State::Delivered).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::message::attachments::AttachmentBlob;
-use belfry_core::ports::deliveries::{NewNotification, SmsSummary, WriteResult};
+use belfry_core::ports::deliveries::{PlannedNotification, SmsSummary, WriteResult};
 use belfry_core::ports::history::{LiveState, RestoreRequest, WholeRecord};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StateName;
@@ -30,7 +30,7 @@ on_every_store!(
     moving_and_restoring_are_not_journaled,
 );
 
-async fn finish_and_move(h: &Harness, new_intent: NewNotification, state: State) -> WholeRecord {
+async fn finish_and_move(h: &Harness, new_intent: PlannedNotification, state: State) -> WholeRecord {
     h.create(new_intent).await;
     h.claim_and_finish(1, state).await;
     h.move_all_finished().await.remove(0)
@@ -50,7 +50,7 @@ async fn search_ids(h: &Harness, mut query: SearchQuery) -> Vec<NotificationId> 
 
 async fn a_restored_record_is_unchanged_and_moves_again_later(h: Harness) {
     let attachment = AttachmentBlob::new(&acme(), b"content".to_vec());
-    let new_intent = NewNotification { attachments: vec![attachment.clone()], ..intent(&h, "k") };
+    let new_intent = PlannedNotification { attachments: vec![attachment.clone()], ..intent(&h, "k") };
     h.create(new_intent.clone()).await;
     h.accept(new_intent.clone()).await;
     h.claim_and_finish(1, State::Delivered).await;
