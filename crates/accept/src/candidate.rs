@@ -21,7 +21,7 @@ pub struct Candidate {
     pub(super) legacy_fingerprint: Option<Fingerprint>,
     /// The planned notification, or why it is refused. Becomes `Ok(None)` once the notification is passed to the store.
     pub(crate) plan: Result<Option<Box<PlannedNotification>>, Refusal>,
-    /// Passed on to the receipt if the notification is new.
+    /// Passed on to the response if the notification is new.
     pub warnings: Warnings,
 }
 

@@ -19,9 +19,9 @@ use super::refusal::Refusal;
 #[derive(Clone, Debug)]
 pub enum AcceptOutcome {
     /// The intent is new and has been stored durably.
-    Created(Receipt),
+    Created(AcceptedNotification),
     /// A duplicate, with the original response.
-    Replayed(Receipt),
+    Replayed(AcceptedNotification),
     /// A duplicate whose record has been replaced with a tombstone.
     Remembered(Remembered),
     /// The key (or `unique`, as indicated by `hop`) was already used with a different request. `pointers` is empty if
@@ -36,7 +36,8 @@ pub enum AcceptOutcome {
 
 /// The notification as it was when it was accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
-pub struct Receipt {
+#[schema(as = Receipt)]
+pub struct AcceptedNotification {
     #[schema(pattern = "^ntf_[0-9a-f]{24}$", examples("ntf_a442d9c1608d0723a015e185"))]
     pub id: String,
     pub class: String,
@@ -79,7 +80,7 @@ pub struct Remembered {
     pub remembered_until: String,
 }
 
-impl Receipt {
+impl AcceptedNotification {
     /// Builds the response as of accept time, regardless of what has happened to the deliveries since, so that every
     /// duplicate gets the same response.
     #[must_use]

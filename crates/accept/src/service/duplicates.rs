@@ -13,7 +13,7 @@ use belfry_request::caller::Caller;
 
 use crate::Candidate;
 use crate::IntakeService;
-use crate::response::{AcceptOutcome, Receipt, Remembered};
+use crate::response::{AcceptOutcome, AcceptedNotification, Remembered};
 
 /// What the store holds for a notification id.
 #[expect(clippy::large_enum_variant, reason = "`Created` is the usual case, so a box would cost every send")]
@@ -29,7 +29,7 @@ pub(super) enum StoredIntent {
 /// The details of a new intent that are still needed after it has been moved into the store call.
 pub(super) struct IntentSummary {
     pub(super) id: NotificationId,
-    pub(super) receipt: Receipt,
+    pub(super) receipt: AcceptedNotification,
     fingerprint: Fingerprint,
     pub(super) created_at: UnixMs,
     pub(super) dedup_until: UnixMs,
@@ -55,7 +55,7 @@ impl IntentSummary {
         }
         Self {
             id: notification.id,
-            receipt: Receipt::new(notification, &new_notification.deliveries),
+            receipt: AcceptedNotification::new(notification, &new_notification.deliveries),
             fingerprint: notification.fingerprint.clone(),
             created_at: notification.created_at,
             dedup_until: notification.dedup_until,
@@ -181,7 +181,7 @@ impl IntakeService {
         });
         match existing {
             StoredIntent::Created(summary) => AcceptOutcome::Replayed(summary.receipt.clone()),
-            StoredIntent::Record(record) => AcceptOutcome::Replayed(Receipt::from_record(record)),
+            StoredIntent::Record(record) => AcceptOutcome::Replayed(AcceptedNotification::from_record(record)),
             StoredIntent::Tombstone(tombstone, _) => AcceptOutcome::Remembered(Remembered::from(tombstone)),
         }
     }

@@ -63,7 +63,7 @@ impl IntakeService {
             if is_first_in_batch && let StoredIntent::Created(summary) = &mut entry.intent {
                 summary.receipt.warnings.merge(candidate.warnings);
             }
-            // The receipt is copied only if a later request needs it too.
+            // The response is copied only if a later request needs it too.
             if is_first_in_batch
                 && let StoredIntent::Created(summary) = &mut entry.intent
                 && candidates.as_slice().iter().all(|later| later.id != candidate.id)

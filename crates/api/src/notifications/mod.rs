@@ -18,7 +18,7 @@ use belfry_accept::batch::{self, BatchItem, NewBatch};
 use belfry_accept::plan::Arrival;
 use belfry_accept::references::References;
 use belfry_accept::request::NewNotification;
-use belfry_accept::response::{AcceptOutcome, Receipt};
+use belfry_accept::response::{AcceptOutcome, AcceptedNotification};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::store_deadline;
 use belfry_domain::timeline::EntryPoint;
@@ -105,7 +105,7 @@ pub async fn send(
 
 fn accepted_response(notification: Taken, replayed: bool) -> Response {
     let id = match &notification {
-        Taken::Receipt(Receipt { id, .. }) => id,
+        Taken::Receipt(AcceptedNotification { id, .. }) => id,
         Taken::Remembered(tombstone) => &tombstone.id,
     };
     let location = HeaderValue::try_from(["/v1/notifications/", id].concat());

@@ -1,10 +1,10 @@
 //! The API representations of notifications and deliveries.
 //!
-//! The CLI also reads a [`Receipt`] as a [`NotificationView`], so the fields that a receipt lacks have defaults.
+//! The CLI also reads an [`AcceptedNotification`] as a [`NotificationView`], so the fields that it lacks have defaults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use belfry_accept::response::Receipt;
+use belfry_accept::response::AcceptedNotification;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::text::duration::ConfigDuration;
@@ -302,7 +302,7 @@ pub struct BatchResults {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum Taken {
-    Receipt(Receipt),
+    Receipt(AcceptedNotification),
     Remembered(belfry_accept::response::Remembered),
 }
 
