@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::receipts::{Receipt, ReceiptKey};
+use super::receipts::{RecordedRequest, RecordedRequestKey};
 use crate::problem::{Code, Problem};
 use crate::state::{Api, SharedApi, store_problem};
 
@@ -19,7 +19,7 @@ use crate::state::{Api, SharedApi, store_problem};
 pub struct Attempt(pub(super) Option<Arc<KeyedAttempt>>);
 
 pub(super) struct KeyedAttempt {
-    pub key: ReceiptKey,
+    pub key: RecordedRequestKey,
     pub is_repeat: bool,
     /// The body to store instead of the response's, or `None` to store no answer.
     pub body_override: OnceLock<Option<String>>,
@@ -92,7 +92,7 @@ impl Attempt {
 
 impl KeyedAttempt {
     async fn select(&self, api: &Api, name: &str, current: Value) -> Result<Value, Problem> {
-        let keep_first = |receipt: &mut Receipt| {
+        let keep_first = |receipt: &mut RecordedRequest| {
             if receipt.answer.is_none() {
                 receipt.selections.entry(name.to_owned()).or_insert_with(|| current.clone());
             }

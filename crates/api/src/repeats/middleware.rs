@@ -11,7 +11,7 @@ use belfry_request::canonical::to_canonical_json;
 use percent_encoding::percent_decode_str;
 
 use super::attempt::{Attempt, KeyedAttempt};
-use super::receipts::{Answer, Receipt, ReceiptKey};
+use super::receipts::{Answer, RecordedRequest, RecordedRequestKey};
 use super::requester::Requester;
 use super::{Recording, Replay};
 use crate::handler::ErasedHandler;
@@ -61,7 +61,7 @@ pub(crate) async fn run_once(
 }
 
 /// Ignores the differences between clients in percent-encoding and in the layout of JSON.
-fn receipt_key(api: &Api, requester: &Requester, parts: &Parts, body: &[u8]) -> ReceiptKey {
+fn receipt_key(api: &Api, requester: &Requester, parts: &Parts, body: &[u8]) -> RecordedRequestKey {
     // Earlier releases ignored the header on these routes, so no value is refused.
     let key = idempotency_key(&parts.headers)
         .map_or_else(|_| parts.headers[IDEMPOTENCY_KEY].as_bytes().to_vec(), String::into_bytes);
@@ -70,7 +70,7 @@ fn receipt_key(api: &Api, requester: &Requester, parts: &Parts, body: &[u8]) -> 
     let target: Vec<Vec<u8>> = target.map(|part| percent_decode_str(part).collect()).collect();
     let mut request = vec![parts.method.as_str().as_bytes(), json.as_ref().map_or(body, String::as_bytes)];
     request.extend(target.iter().map(Vec::as_slice));
-    ReceiptKey::new(api, requester, &key, &request)
+    RecordedRequestKey::new(api, requester, &key, &request)
 }
 
 async fn record(
@@ -98,8 +98,8 @@ async fn record(
     Ok(response)
 }
 
-async fn store_answer(api: &Api, key: &ReceiptKey, answer: &Answer) -> Result<(), Problem> {
-    let finish = |receipt: &mut Receipt| {
+async fn store_answer(api: &Api, key: &RecordedRequestKey, answer: &Answer) -> Result<(), Problem> {
+    let finish = |receipt: &mut RecordedRequest| {
         receipt.selections.clear();
         receipt.answer.get_or_insert_with(|| answer.clone());
     };

@@ -21,7 +21,7 @@ const RETRY_KEY_PREFIX: &[u8] = b"belfry-retry-";
 const RETRY_KEY_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Receipt {
+pub(super) struct RecordedRequest {
     request: Key,
     until: UnixMs,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -39,22 +39,22 @@ pub(super) struct Answer {
 
 /// Least recently written first.
 #[derive(Default, Serialize, Deserialize)]
-struct Receipts(Vec<Receipt>);
+struct RecordedRequests(Vec<RecordedRequest>);
 
-impl Document for Receipts {
+impl Document for RecordedRequests {
     fn retain_until(&self) -> Option<UnixMs> {
         self.0.iter().map(|receipt| receipt.until).max()
     }
 }
 
 /// Where one request's receipt is stored.
-pub(super) struct ReceiptKey {
+pub(super) struct RecordedRequestKey {
     document: Key,
     pub request: Key,
     lifetime: Duration,
 }
 
-impl ReceiptKey {
+impl RecordedRequestKey {
     pub fn new(api: &Api, requester: &Requester, key: &[u8], request_parts: &[&[u8]]) -> Self {
         let request_hash = api.platform.secret.hash(&[&[key], request_parts].concat());
         let (scope, name, brand) = match requester {
@@ -74,21 +74,25 @@ impl ReceiptKey {
     }
 
     /// A receipt whose encryption key is lost counts as absent, so that opt-outs and erasures still work.
-    pub async fn read(&self, api: &Api) -> Result<Option<Receipt>, Problem> {
+    pub async fn read(&self, api: &Api) -> Result<Option<RecordedRequest>, Problem> {
         let read = async { api.platform.vault.get(self.document).await.or_else(StoreError::absent_if_missing_key) };
-        let Receipts(receipts) = api.call_store("receipt", read).await?.unwrap_or_default();
+        let RecordedRequests(receipts) = api.call_store("receipt", read).await?.unwrap_or_default();
         Ok(receipts.into_iter().find(|receipt| receipt.request == self.request && receipt.until > api.deps.clock.now()))
     }
 
     /// Creates or changes the receipt, and returns it.
-    pub async fn update(&self, api: &Api, modify: &(dyn Fn(&mut Receipt) + Sync)) -> Result<Receipt, Problem> {
+    pub async fn update(
+        &self,
+        api: &Api,
+        modify: &(dyn Fn(&mut RecordedRequest) + Sync),
+    ) -> Result<RecordedRequest, Problem> {
         let now = api.deps.clock.now();
-        let update = |stored: &mut Option<Receipts>| {
-            let Receipts(receipts) = stored.get_or_insert_default();
+        let update = |stored: &mut Option<RecordedRequests>| {
+            let RecordedRequests(receipts) = stored.get_or_insert_default();
             receipts.retain(|receipt| receipt.until > now);
             let mut receipt = match receipts.iter().position(|receipt| receipt.request == self.request) {
                 Some(index) => receipts.remove(index),
-                None => Receipt {
+                None => RecordedRequest {
                     request: self.request,
                     until: now.plus(self.lifetime),
                     selections: BTreeMap::new(),
