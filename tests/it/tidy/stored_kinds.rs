@@ -45,7 +45,7 @@ const KINDS: &[(Backup, &str, &str)] = &[
     (
         NotCopied,
         "Workflow runs and inboxes",
-        "Inbox InboxMessageContent Receipt record:Entry record:Batch record:StoredVersion record:Run \
+        "Inbox InboxMessageContent HandledEvent record:Entry record:Batch record:StoredVersion record:Run \
          record:RunEvent record:PublisherLease record:StoredStepData record:Chunk record:TriggerState \
          record:TriggerContent record:HighestSequence record:EventReceipt wf:r wf:l wf:c",
     ),

@@ -68,11 +68,11 @@ pub(super) struct Recipient {
 struct EventFields {
     at: Option<String>,
     trigger: Option<Trigger>,
-    seen: Option<Receipt>,
-    delivered: Option<Receipt>,
-    failed: Option<Receipt>,
-    clicked: Option<Receipt>,
-    opened: Option<Receipt>,
+    seen: Option<MessageSelector>,
+    delivered: Option<MessageSelector>,
+    failed: Option<MessageSelector>,
+    clicked: Option<MessageSelector>,
+    opened: Option<MessageSelector>,
     event: Option<NamedEvent>,
     cancel: Option<Cancel>,
     update: Option<Update>,
@@ -83,7 +83,7 @@ struct EventFields {
 #[derive(Clone, Debug)]
 pub(super) enum Event {
     Trigger(Box<Trigger>),
-    Receipt(SendFact, Receipt),
+    Receipt(SendFact, MessageSelector),
     Named(NamedEvent),
     Cancel(Cancel),
     Update(Update),
@@ -171,7 +171,7 @@ impl Recipient {
 /// Selects the messages that a step has sent to a recipient: all of them, or only the one for `trigger`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Receipt {
+pub(super) struct MessageSelector {
     pub recipient: String,
     pub step: String,
     pub trigger: Option<String>,

@@ -20,7 +20,7 @@ use belfry_templates::people::People;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 
-use super::format::{Event, FetchResult, Named, Receipt, Recipient, Scenario, Subscription, Trigger};
+use super::format::{Event, FetchResult, MessageSelector, Named, Recipient, Scenario, Subscription, Trigger};
 use super::report::{PlayedMessage, PlayedRun, Report};
 use crate::triggers::sequence::SequenceMark;
 use crate::warnings::timing_warnings;
@@ -283,7 +283,11 @@ impl<'a> Player<'a> {
     }
 
     /// Marks the messages that the receipt selects with the fact.
-    fn receipt(&mut self, fact: SendFact, Receipt { recipient, step, trigger }: &Receipt) -> Result<(), String> {
+    fn receipt(
+        &mut self,
+        fact: SendFact,
+        MessageSelector { recipient, step, trigger }: &MessageSelector,
+    ) -> Result<(), String> {
         let step_index =
             (0_u8..).zip(&self.workflow.steps).find(|(_, other)| other.name == *step).map(|(step_index, _)| step_index);
         let step_index = step_index.ok_or_else(|| format!("the workflow has no step `{step}`"))?;

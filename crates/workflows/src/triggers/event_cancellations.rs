@@ -20,14 +20,14 @@ use crate::lists::Page;
 
 /// Recognises a repeated event. It holds no personal data.
 #[derive(Serialize, Deserialize)]
-struct Receipt {
+struct HandledEvent {
     request_hash: String,
     /// The triggers to cancel. `None` once they are cancelled.
     pending: Option<Page<Key>>,
     expires_at: UnixMs,
 }
 
-impl Document for Receipt {
+impl Document for HandledEvent {
     fn retain_until(&self) -> Option<UnixMs> {
         Some(self.expires_at)
     }
@@ -41,9 +41,9 @@ impl Triggers {
     ) -> Result<DerivedOutcome> {
         let key = derive_key(KeyKind::Document, &[b"event cancellation", event.id.0.as_bytes()]);
         let request_hash = self.source_fingerprint(event.fingerprint_json)?.request_hash;
-        match self.vault.get::<Receipt>(key).await? {
+        match self.vault.get::<HandledEvent>(key).await? {
             Some(receipt) if receipt.request_hash != request_hash => return Ok(DerivedOutcome::Mismatch),
-            Some(Receipt { pending: None, .. }) => return Ok(DerivedOutcome::Duplicate),
+            Some(HandledEvent { pending: None, .. }) => return Ok(DerivedOutcome::Duplicate),
             _ => {}
         }
         let request = match self.read_cancellation(owner, event).await? {
@@ -56,8 +56,9 @@ impl Triggers {
         self.cancellations.store_sequence(owner, event.workflow, &request).await?;
         let selection = self.cancellations.select(owner, event.workflow, &request.cancel_key).await?;
         let expires_at = self.clock.now().plus(self.cancellations.longest_window());
-        let keep_first = |stored: &mut Option<Receipt>| {
-            let new = || Receipt { request_hash: request_hash.clone(), pending: Some(selection.clone()), expires_at };
+        let keep_first = |stored: &mut Option<HandledEvent>| {
+            let new =
+                || HandledEvent { request_hash: request_hash.clone(), pending: Some(selection.clone()), expires_at };
             stored.get_or_insert_with(new).pending.clone()
         };
         let Some(selection) = self.vault.update(key.into(), keep_first).await? else {
@@ -67,7 +68,7 @@ impl Triggers {
         if let CancelOutcome::Refused(problem) = outcome {
             return Ok(DerivedOutcome::Refused(vec![problem]));
         }
-        let finish = |stored: &mut Option<Receipt>| stored.iter_mut().for_each(|receipt| receipt.pending = None);
+        let finish = |stored: &mut Option<HandledEvent>| stored.iter_mut().for_each(|receipt| receipt.pending = None);
         self.vault.update(key.into(), finish).await?;
         Ok(DerivedOutcome::Created { is_expired: false, warnings: Warnings::default() })
     }
