@@ -19,7 +19,7 @@ use crate::{EngineState, collapse, removals};
 
 /// A delivery with what was read with it, whether or not it is claimed.
 #[derive(Clone, Copy)]
-pub(super) struct Candidate<'a> {
+pub(super) struct AdmissionInput<'a> {
     pub delivery: &'a Delivery,
     pub notification: &'a Notification,
     pub inputs: Option<&'a str>,
@@ -29,7 +29,7 @@ pub(super) struct Candidate<'a> {
     pub may_be_outdated: bool,
 }
 
-impl<'a> From<&'a Claim> for Candidate<'a> {
+impl<'a> From<&'a Claim> for AdmissionInput<'a> {
     fn from(Claim { delivery, notification, inputs, newest_version, may_be_outdated, .. }: &'a Claim) -> Self {
         let inputs = inputs.as_deref();
         Self { delivery, notification, inputs, newest_version: *newest_version, may_be_outdated: *may_be_outdated }
@@ -42,11 +42,11 @@ impl<'a> From<&'a Claim> for Candidate<'a> {
 /// Something that the decision needs cannot be read. A corrupt record does not keep a delivery from expiring.
 pub(super) async fn decide(
     engine: &EngineState,
-    candidate: Candidate<'_>,
+    candidate: AdmissionInput<'_>,
     class: &Class,
     consents: &BatchConsent,
 ) -> Result<Option<DeliveryEvent>, StoreError> {
-    let Candidate { delivery, notification, .. } = candidate;
+    let AdmissionInput { delivery, notification, .. } = candidate;
     let expiry_event = || {
         if delivery.parks_on_expiry(notification, class) {
             DeliveryEvent::Parked(ParkReason::EndpointFailing)
@@ -67,11 +67,11 @@ pub(super) async fn decide(
 
 async fn find_refusal(
     engine: &EngineState,
-    candidate: Candidate<'_>,
+    candidate: AdmissionInput<'_>,
     class: &Class,
     consents: &BatchConsent,
 ) -> Result<Option<DeliveryEvent>, StoreError> {
-    let Candidate { delivery, notification, .. } = candidate;
+    let AdmissionInput { delivery, notification, .. } = candidate;
     let verdict = check_consent(engine, candidate, class, consents.get(delivery.id).map_err(Clone::clone)?);
     let is_address_suppressed = matches!(&verdict, AdmissionVerdict::Suppress(reason)
         if SuppressionKind::ALL.iter().any(|kind| kind.reason_code() == reason.code));
@@ -108,7 +108,7 @@ async fn find_refusal(
 /// The part of [`decide`] that reads nothing from the store.
 pub(super) fn check_consent(
     engine: &EngineState,
-    Candidate { delivery, notification, inputs, newest_version, .. }: Candidate<'_>,
+    AdmissionInput { delivery, notification, inputs, newest_version, .. }: AdmissionInput<'_>,
     class: &Class,
     consent: &Consent,
 ) -> AdmissionVerdict {
@@ -139,7 +139,7 @@ pub(super) fn check_consent(
 /// Whether the delivery is for a stored device, and its recipient has none left on that platform.
 async fn has_logged_out(
     engine: &EngineState,
-    Candidate { delivery, notification, .. }: Candidate<'_>,
+    AdmissionInput { delivery, notification, .. }: AdmissionInput<'_>,
 ) -> Result<bool, StoreError> {
     let (Some(_), Some(id)) = (delivery.stored_device_id(), &notification.recipient) else { return Ok(false) };
     let recipient = engine.deps.recipients.get_recipient(&Owner::from_notification(notification), id).await?;

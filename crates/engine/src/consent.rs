@@ -13,7 +13,7 @@ use belfry_domain::{DeliveryId, Key};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 
-use crate::admission::Candidate;
+use crate::admission::AdmissionInput;
 use crate::{EngineState, removals};
 
 static DEFAULT_CONSENT: LazyLock<Consent> = LazyLock::new(Consent::default);
@@ -49,14 +49,14 @@ pub(super) enum Claimed {
 
 pub(super) fn load<'a>(
     engine: &EngineState,
-    candidates: impl Iterator<Item = Candidate<'a>>,
+    candidates: impl Iterator<Item = AdmissionInput<'a>>,
     claimed: Claimed,
 ) -> ConsentLookup {
     let policy = engine.policy();
     let holders = engine.deps.holders.as_ref().filter(|_| claimed == Claimed::AfterWaiting).cloned();
     let mut removal_keys = Vec::new();
     let queries = candidates.filter_map(|candidate| {
-        let Candidate { delivery, notification, inputs, .. } = candidate;
+        let AdmissionInput { delivery, notification, inputs, .. } = candidate;
         if claimed == Claimed::AfterWaiting {
             removal_keys.extend(removals::key_for(engine, &policy, candidate).map(|key| (delivery.id, key)));
         }

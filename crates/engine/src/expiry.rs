@@ -20,7 +20,7 @@ use belfry_domain::{Class, Delivery, DeliveryEvent, Lane, Notification, UnixMs};
 use futures::future::join_all;
 
 use crate::EngineState;
-use crate::admission::{self, Candidate};
+use crate::admission::{self, AdmissionInput};
 use crate::consent::{self, Claimed};
 use crate::settle::SharedState;
 use crate::unclaimed::UnclaimedWrite;
@@ -127,7 +127,7 @@ async fn decide_unclaimed(
     let inputs =
         inputs.or_else(|error| if matches!(error, StoreError::Unavailable(_)) { Err(error) } else { Ok(None) })?;
     let inputs = inputs.as_deref();
-    let candidate = Candidate { delivery, notification, inputs, newest_version: None, may_be_outdated: false };
+    let candidate = AdmissionInput { delivery, notification, inputs, newest_version: None, may_be_outdated: false };
     let consents = consent::load(engine, std::iter::once(candidate), Claimed::AfterWaiting).await;
     admission::decide(engine, candidate, class, &consents).await
 }

@@ -12,11 +12,11 @@ use belfry_domain::delivery::ParkReason;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Key, Lane, Reason, ReasonCode};
 
 use crate::EngineState;
-use crate::admission::Candidate;
+use crate::admission::AdmissionInput;
 use crate::render::render_failure;
 
 /// Returns the key of the [`Removals`] that [`check`] needs, if it needs any.
-pub(super) fn key_for(engine: &EngineState, policy: &Policy, candidate: Candidate<'_>) -> Option<Key> {
+pub(super) fn key_for(engine: &EngineState, policy: &Policy, candidate: AdmissionInput<'_>) -> Option<Key> {
     let recipient = candidate.delivery.recipient_id(candidate.notification)?;
     (is_stopped_by_deletion(policy, candidate) || address_rule(engine, policy, candidate) != AddressRule::Keep)
         .then(|| Removals::key(&engine.deps.secret, &Owner::from_notification(candidate.notification), recipient))
@@ -24,15 +24,15 @@ pub(super) fn key_for(engine: &EngineState, policy: &Policy, candidate: Candidat
 
 /// Outside the classes with `unsubscribe`, a deletion stops only what is found by the recipient's id, which would lead
 /// to whoever has that id next.
-fn is_stopped_by_deletion(policy: &Policy, Candidate { delivery, notification, .. }: Candidate<'_>) -> bool {
+fn is_stopped_by_deletion(policy: &Policy, AdmissionInput { delivery, notification, .. }: AdmissionInput<'_>) -> bool {
     delivery.has_waited_unattempted(notification)
         && (delivery.channel == ChannelKind::Inbox
             || delivery.stored_device_id().is_some()
             || policy.offers_unsubscribe(&delivery.class))
 }
 
-fn address_rule(engine: &EngineState, policy: &Policy, candidate: Candidate<'_>) -> AddressRule {
-    let Candidate { delivery, notification, inputs, .. } = candidate;
+fn address_rule(engine: &EngineState, policy: &Policy, candidate: AdmissionInput<'_>) -> AddressRule {
+    let AdmissionInput { delivery, notification, inputs, .. } = candidate;
     if !delivery.channel.has_profile_address() {
         AddressRule::Keep
     } else if inputs.is_some_and(|inputs| engine.deps.renderer.contains_login_code(inputs)) {
@@ -49,10 +49,10 @@ fn suppress(code: ReasonCode) -> DeliveryEvent {
 /// Returns the event to record if the message must not go to the address that it has.
 pub(super) async fn check(
     engine: &EngineState,
-    candidate: Candidate<'_>,
+    candidate: AdmissionInput<'_>,
     removals: &Removals,
 ) -> Result<Option<DeliveryEvent>, StoreError> {
-    let Candidate { delivery, notification, .. } = candidate;
+    let AdmissionInput { delivery, notification, .. } = candidate;
     let policy = engine.policy();
     if is_stopped_by_deletion(&policy, candidate) && removals.is_deleted_since(notification.created_at) {
         return Ok(Some(suppress(ReasonCode::RecipientRemoved)));
@@ -89,7 +89,7 @@ fn no_address(delivery: &Delivery) -> DeliveryEvent {
 async fn follow(
     engine: &EngineState,
     policy: &Policy,
-    Candidate { delivery, notification, inputs, .. }: Candidate<'_>,
+    AdmissionInput { delivery, notification, inputs, .. }: AdmissionInput<'_>,
 ) -> Result<Option<DeliveryEvent>, StoreError> {
     // Without inputs, rendering fails the delivery.
     let (Some(recipient), Some(inputs)) = (&notification.recipient, inputs) else { return Ok(None) };

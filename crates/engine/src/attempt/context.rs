@@ -14,7 +14,7 @@ use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Lane};
 
 use crate::EngineState;
-use crate::admission::{self, Candidate};
+use crate::admission::{self, AdmissionInput};
 use crate::consent::BatchConsent;
 use crate::failover::Failover;
 use crate::leases::HeldLease;
@@ -82,8 +82,8 @@ impl<'a> Attempt<'a> {
         self.class.is_at_most_once() || self.caps.is_some()
     }
 
-    pub fn candidate(&self, delivery: &'a Delivery) -> Candidate<'a> {
-        Candidate { delivery, ..self.claim.into() }
+    pub fn candidate(&self, delivery: &'a Delivery) -> AdmissionInput<'a> {
+        AdmissionInput { delivery, ..self.claim.into() }
     }
 
     pub fn subject(&self, delivery: &'a Delivery) -> CallSubject<'a> {
