@@ -25,14 +25,14 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// transaction rewrites the same few database pages.
 pub(super) const BATCH_LINGER: Duration = Duration::from_millis(2);
 
-/// How much longer a batch waits while it has only [`Urgency::Backlog`] items, and fewer than [`MIN_BACKLOG_BATCH`].
+/// How much longer a batch waits while it has only [`BatchDelay::Backlog`] items, and fewer than [`MIN_BACKLOG_BATCH`].
 const BACKLOG_LINGER: Duration = Duration::from_millis(8);
 /// Also bounds how many more outcomes a crash can lose because of that wait.
 const MIN_BACKLOG_BATCH: usize = 8;
 
 /// How long a write may wait for others to join its batch.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Urgency {
+pub(super) enum BatchDelay {
     Now,
     /// Up to [`BATCH_LINGER`].
     Soon,
@@ -42,7 +42,7 @@ pub(super) enum Urgency {
 
 struct PendingWrite<T, R> {
     item: T,
-    urgency: Urgency,
+    urgency: BatchDelay,
     reply: oneshot::Sender<R>,
     /// `None` if the write is retried until the store accepts it.
     retries_left: Option<u8>,
@@ -100,17 +100,17 @@ where
 
     /// Submits a write and returns its result. Returns `None` if the batcher is gone (the node is shutting down) or
     /// lost the write in a panic.
-    pub(super) async fn write(&self, item: T, urgency: Urgency) -> Option<R> {
+    pub(super) async fn write(&self, item: T, urgency: BatchDelay) -> Option<R> {
         self.submit(item, urgency, None).await
     }
 
     /// Like [`Self::write`], but also returns `None` if one retry fails too. This is for a write that precedes a call,
     /// whose attempt holds permits that the deliveries of healthy shards need.
-    pub(super) async fn try_write(&self, item: T, urgency: Urgency) -> Option<R> {
+    pub(super) async fn try_write(&self, item: T, urgency: BatchDelay) -> Option<R> {
         self.submit(item, urgency, Some(1)).await
     }
 
-    async fn submit(&self, item: T, urgency: Urgency, retries_left: Option<u8>) -> Option<R> {
+    async fn submit(&self, item: T, urgency: BatchDelay, retries_left: Option<u8>) -> Option<R> {
         let (reply, response) = oneshot::channel();
         self.queue.send(PendingWrite { item, urgency, reply, retries_left }).await.ok()?;
         response.await.ok()
@@ -119,7 +119,7 @@ where
     /// Submits a write without waiting for its result. The write is dropped if the queue is full.
     pub(super) fn write_detached(&self, item: T) {
         let (reply, _) = oneshot::channel();
-        drop(self.queue.try_send(PendingWrite { item, urgency: Urgency::Soon, reply, retries_left: None }));
+        drop(self.queue.try_send(PendingWrite { item, urgency: BatchDelay::Soon, reply, retries_left: None }));
     }
 }
 
@@ -143,11 +143,11 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
         let mut batch = Vec::with_capacity(MAX_BATCH_ITEMS);
         while context.idle(receiver.recv_many(&mut batch, MAX_BATCH_ITEMS)).await > 0 {
             self.fill_batch(&mut receiver, &mut batch, BACKLOG_LINGER, |batch| {
-                batch.len() < MIN_BACKLOG_BATCH && batch.iter().all(|pending| pending.urgency == Urgency::Backlog)
+                batch.len() < MIN_BACKLOG_BATCH && batch.iter().all(|pending| pending.urgency == BatchDelay::Backlog)
             })
             .await;
             self.fill_batch(&mut receiver, &mut batch, BATCH_LINGER, |batch| {
-                batch.len() < MAX_BATCH_ITEMS && batch.iter().all(|pending| pending.urgency != Urgency::Now)
+                batch.len() < MAX_BATCH_ITEMS && batch.iter().all(|pending| pending.urgency != BatchDelay::Now)
             })
             .await;
             self.write_batch(std::mem::take(&mut batch)).await;

@@ -17,7 +17,7 @@ use belfry_domain::delivery::DeferReason;
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, DeliveryEvent, Key, Notification, Outcome, Reason, ReasonCode};
 
-use crate::batcher::{BatchItemResult, BatchLoop, Batcher, Urgency};
+use crate::batcher::{BatchDelay, BatchItemResult, BatchLoop, Batcher};
 use crate::permits::SettleGuard;
 use crate::settle::{ClaimedDelivery, NoCall, SharedState};
 use crate::{EngineDeps, EngineState};
@@ -147,7 +147,7 @@ impl<'a> CapReservations<'a> {
             max_duration: MAX_RESERVATION_DURATION,
         };
         // Urgent, because the provider is waiting for this call.
-        let (index, cap_full, store_now) = match engine.cap_writer.reserve.try_write(request, Urgency::Now).await {
+        let (index, cap_full, store_now) = match engine.cap_writer.reserve.try_write(request, BatchDelay::Now).await {
             Some(ReserveResult::Reserved) => return Ok(Some(reservations)),
             Some(ReserveResult::Full { index, full: cap_full, now }) => (index, cap_full, now),
             // The caps may be on another shard than the delivery, which would be claimed again at once.
@@ -216,7 +216,7 @@ async fn release_abandoned_reservations(engine: &EngineState, delivery: &Deliver
         engine
             .cap_writer
             .finalize
-            .write(PendingReservationEnd { request, _settle_guard: settle_guard }, Urgency::Now)
+            .write(PendingReservationEnd { request, _settle_guard: settle_guard }, BatchDelay::Now)
             .await;
     }
 }

@@ -10,7 +10,7 @@ use belfry_core::worker::Supervisor;
 use belfry_domain::Class;
 
 use crate::EngineDeps;
-use crate::batcher::{BatchItemResult, BatchLoop, Batcher, Urgency};
+use crate::batcher::{BatchDelay, BatchItemResult, BatchLoop, Batcher};
 
 #[derive(Clone)]
 enum ClaimWrite {
@@ -59,12 +59,17 @@ impl ClaimWriter {
         (Self { settles, marks }, ClaimWriterLoops { settles: settle_loop, marks: mark_loop })
     }
 
-    pub(super) async fn mark(&self, request: MarkAttemptedRequest, urgency: Urgency) -> Option<WriteResult> {
+    pub(super) async fn mark(&self, request: MarkAttemptedRequest, urgency: BatchDelay) -> Option<WriteResult> {
         self.marks.try_write(ClaimWrite::Mark(request), urgency).await
     }
 
-    pub(super) async fn settle(&self, request: SettleRequest, class: &Class, urgency: Urgency) -> Option<WriteResult> {
-        if urgency == Urgency::Backlog && class.is_at_most_once() {
+    pub(super) async fn settle(
+        &self,
+        request: SettleRequest,
+        class: &Class,
+        urgency: BatchDelay,
+    ) -> Option<WriteResult> {
+        if urgency == BatchDelay::Backlog && class.is_at_most_once() {
             self.marks.write(ClaimWrite::Settle(request), urgency).await
         } else {
             self.settles.write(request, urgency).await

@@ -15,7 +15,7 @@ use belfry_domain::timeline::{ClaimRef, EntryPoint};
 use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, Outcome, Priority};
 
 use crate::EngineState;
-use crate::batcher::Urgency;
+use crate::batcher::BatchDelay;
 
 /// A delivery claimed by this worker, with the context needed to compute its transitions.
 #[derive(Clone)]
@@ -75,7 +75,7 @@ impl EngineState {
     pub(super) async fn mark_attempted(
         &self,
         claimed: &mut ClaimedDelivery<'_>,
-        urgency: Urgency,
+        urgency: BatchDelay,
     ) -> Result<(), NoCall> {
         let request = MarkAttemptedRequest { id: claimed.delivery.id, token: claimed.token, rev: claimed.delivery.rev };
         match self.claim_writer.mark(request, urgency).await {
@@ -127,9 +127,9 @@ impl EngineState {
     /// or the claim is lost. If the fence rejects the write, the call's outcome is still recorded, as a stale outcome.
     pub(super) async fn settle(&self, mut claimed: ClaimedDelivery<'_>, event: DeliveryEvent) -> Option<Arc<Delivery>> {
         let urgency = match claimed.delivery.lane.priority {
-            Priority::High => Urgency::Now,
-            Priority::Normal | Priority::Low if claimed.is_part_of_backlog => Urgency::Backlog,
-            Priority::Normal | Priority::Low => Urgency::Soon,
+            Priority::High => BatchDelay::Now,
+            Priority::Normal | Priority::Low if claimed.is_part_of_backlog => BatchDelay::Backlog,
+            Priority::Normal | Priority::Low => BatchDelay::Soon,
         };
         loop {
             let mut context = self.step_context(claimed.provider);

@@ -4,7 +4,7 @@ use belfry_domain::{DeliveryEvent, Priority};
 
 use super::Attempt;
 use super::pre_send_check::RECHECK_AFTER;
-use crate::batcher::Urgency;
+use crate::batcher::BatchDelay;
 use crate::calls::{CallSlot, SlotLimit};
 use crate::consent::Claimed;
 use crate::pages::ClaimLimits;
@@ -55,9 +55,9 @@ impl CallPermit {
 
     /// Returns the urgency of the store call that precedes the provider call. Turns that began together share that call,
     /// which starts once the last of them asks for it.
-    pub fn urgency(&mut self) -> Urgency {
+    pub fn urgency(&mut self) -> BatchDelay {
         let is_last = self.turn.as_mut().is_none_or(CallSlot::leave_group);
-        if is_last || self.priority == Priority::High { Urgency::Now } else { Urgency::Soon }
+        if is_last || self.priority == Priority::High { BatchDelay::Now } else { BatchDelay::Soon }
     }
 }
 

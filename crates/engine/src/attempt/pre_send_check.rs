@@ -15,7 +15,7 @@ use futures::future::join;
 use parking_lot::Mutex;
 
 use super::{Attempt, Prepared};
-use crate::batcher::Urgency;
+use crate::batcher::BatchDelay;
 use crate::consent::{self, Claimed};
 use crate::devices::DeviceLookup;
 use crate::endpoints::EndpointLookup;
@@ -96,7 +96,7 @@ impl Prepared<'_> {
         let read_at = engine.deps.clock.monotonic();
         let candidate = self.attempt.candidate(delivery);
         let consents = consent::load(engine, std::iter::once(candidate), Claimed::AfterWaiting);
-        let (stop_check, consents) = join(engine.stop_checker.write(delivery.id, Urgency::Now), consents).await;
+        let (stop_check, consents) = join(engine.stop_checker.write(delivery.id, BatchDelay::Now), consents).await;
         if stop_check != Some(StopCheck::NotStopped)
             || admission::decide(engine, candidate, class, &consents).await != Ok(None)
         {
