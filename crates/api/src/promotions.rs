@@ -17,7 +17,7 @@ use crate::key_audit::KeyAudit;
 use crate::key_format;
 use crate::offload::poll_on_blocking_pool;
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin, CanEditTemplates, Permission as _};
 use crate::request::body::json_problem;
 use crate::state::{Api, SharedApi, store_problem};
@@ -40,7 +40,7 @@ use crate::workflows::validation::authorize_fetches;
 )]
 pub(crate) async fn promote(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     request: Request,
@@ -66,12 +66,12 @@ pub(crate) async fn preview(
     audit: KeyAudit,
     request: Request,
 ) -> Result<Json<Promotion>, Problem> {
-    poll_on_blocking_pool(Box::pin(run(api, Attempt::default(), auth, audit, request, true))).await.map(Json)
+    poll_on_blocking_pool(Box::pin(run(api, RequestAttempt::default(), auth, audit, request, true))).await.map(Json)
 }
 
 async fn run(
     api: SharedApi,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     request: Request,
@@ -115,7 +115,7 @@ async fn run(
         return Err(Problem::new(Code::Invalid, "Nothing was promoted.").with_errors(errors.collect()));
     }
     if !plan.is_covered_by(&attempt.select(&api, "plan", plan.token()).await?) {
-        return Err(Attempt::conflict());
+        return Err(RequestAttempt::conflict());
     }
     let apply = plan.apply(&stores, &target, audit.author(key)).map_err(to_problem);
     audit.run_itemized(&api, key, &plan.summaries(), apply, |()| StatusCode::OK).await?;

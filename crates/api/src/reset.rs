@@ -10,7 +10,7 @@ use belfry_request::caller::Caller;
 use crate::annotations::ResetProblems;
 use crate::key_audit::KeyAudit;
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::{Api, SharedApi};
 
@@ -29,7 +29,7 @@ use crate::state::{Api, SharedApi};
 )]
 pub(crate) async fn reset(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
 ) -> Result<StatusCode, Problem> {

@@ -5,7 +5,7 @@ use axum::extract::{Request, State};
 use belfry_api::preferences::access::PreferenceAccess;
 use belfry_api::preferences::view::PreferencesView;
 use belfry_api::problem::Problem;
-use belfry_api::repeats::Attempt;
+use belfry_api::repeats::RequestAttempt;
 use belfry_api::request::auth::{Authorized, CanSend};
 use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::state::{Api, SharedApi};
@@ -55,6 +55,6 @@ pub(crate) async fn resubscribe(
     let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let access = parse_access(auth, &body.json()?)?;
     require_recipient_id(&api, &access).await?;
-    access.resubscribe(&api, &Attempt::default(), &body.json()?, Target::field_names()).await?;
+    access.resubscribe(&api, &RequestAttempt::default(), &body.json()?, Target::field_names()).await?;
     access.view(&api).await.map(Json)
 }

@@ -25,7 +25,7 @@ use utoipa::ToSchema;
 use crate::annotations::{BodyProblems, ListProblems, ReadProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
 use crate::problem::Problem;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::headers::mark_replayed;
@@ -212,7 +212,7 @@ pub async fn list(
 )]
 pub async fn create(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<Response, Problem> {
@@ -287,7 +287,7 @@ pub(crate) fn can_manage(caller_key: &ApiKey, tenant: &str, environment: &str) -
 /// Validates `same_as`, a key from another region, and returns the random bytes that recreate it here.
 async fn random_bytes_from_existing_key(
     api: &Api,
-    attempt: &Attempt,
+    attempt: &RequestAttempt,
     caller_key: &ApiKey,
     existing_key: &str,
     new_key: &NewKey,

@@ -23,7 +23,7 @@ use view::{BroadcastList, BroadcastView, PreviewView};
 
 use crate::annotations::{BroadcastProblems, ListProblems, NewBroadcastProblems, PreviewProblems, ReadProblems};
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed};
@@ -212,7 +212,7 @@ macro_rules! action_handlers {
         )]
         pub async fn $name(
             State(api): State<SharedApi>,
-            attempt: Attempt,
+            attempt: RequestAttempt,
             auth: Authorized<CanSend>,
             Id(id): Id<BroadcastId>,
         ) -> Result<Json<BroadcastView>, Problem> {
@@ -244,7 +244,7 @@ action_handlers! {
 
 async fn apply_action(
     api: &Api,
-    attempt: &Attempt,
+    attempt: &RequestAttempt,
     auth: &Authorized<CanSend>,
     id: BroadcastId,
     command: BroadcastCommand,

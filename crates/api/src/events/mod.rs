@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 
 use crate::annotations::{ListProblems, ReadProblems};
 use crate::problem::Problem;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::path::Id;
 use crate::state::SharedApi;
@@ -193,7 +193,7 @@ pub(crate) async fn pause(
 )]
 pub(crate) async fn resume(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanAdmin>,
     Id(source_name): Id<String>,
 ) -> Result<Json<SourceView>, Problem> {

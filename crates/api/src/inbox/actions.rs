@@ -17,7 +17,7 @@ use super::filters::{self, MAX_LIST_CHARS, MAX_NAME_CHARS};
 use super::{Unread, parse_message_id};
 use crate::annotations::InboxProblems;
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::CanSend;
 use crate::state::SharedApi;
 
@@ -93,7 +93,7 @@ fn has_action(message: &Message, id: &str) -> bool {
 )]
 pub(crate) async fn mark_all(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     access: InboxAccess<CanSend>,
     request: Request,
 ) -> Result<Json<InboxMarkedAll>, Problem> {

@@ -28,7 +28,7 @@ use crate::annotations::{InboxProblems, closed_sets};
 use crate::paging::{NOT_FROM_PAGE, NextPage};
 use crate::problem::Problem;
 use crate::recipients::token::{issue_token, token_lifetime};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::path::Id;
 use crate::request::query::{self, QueryParams};
@@ -275,7 +275,7 @@ pub(crate) async fn mark_messages(
 )]
 pub(crate) async fn clear(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     Id(recipient): Id<String>,
 ) -> Result<StatusCode, Problem> {

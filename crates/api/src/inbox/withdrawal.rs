@@ -20,7 +20,7 @@ use super::filters::MAX_NAME_CHARS;
 use crate::annotations::InboxProblems;
 use crate::notifications::cancellations::is_zero;
 use crate::problem::Problem;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::{Api, SharedApi};
 
@@ -112,7 +112,7 @@ impl NewWithdrawal {
 
 async fn withdraw_by_cancel_key(
     api: &Api,
-    attempt: &Attempt,
+    attempt: &RequestAttempt,
     owner: &Owner,
     workflow: &str,
     request: CancelRequest,
@@ -155,7 +155,7 @@ async fn withdraw_by_cancel_key(
 )]
 pub(crate) async fn withdraw(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<Json<Withdrawal>, Problem> {

@@ -17,7 +17,7 @@ use crate::annotations::BodyProblems;
 use crate::annotations::closed_sets::json_name;
 use crate::paging::NextPage;
 use crate::problem::Problem;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::encode_cursor;
@@ -153,7 +153,7 @@ struct BulkCancelRequest {
 )]
 pub async fn cancel_many(
     State(api): State<SharedApi>,
-    mut attempt: Attempt,
+    mut attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<Json<CancellationPage>, Problem> {
@@ -210,7 +210,7 @@ pub async fn cancel_many(
 
 async fn cancel_notifications(
     api: &Api,
-    attempt: &Attempt,
+    attempt: &RequestAttempt,
     caller: &Caller,
     request: BulkCancelRequest,
 ) -> Result<CancelPageSummary, Problem> {

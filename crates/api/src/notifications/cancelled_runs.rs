@@ -7,7 +7,7 @@ use belfry_request::fields::Problems;
 use belfry_workflows::runs::{RemainingRuns, RunFilter, RunPosition, RunSelection};
 
 use crate::problem::Problem;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::state::Api;
 
 /// Prefix of a cursor that points into the runs, which are cancelled before the notifications.
@@ -67,7 +67,7 @@ pub(super) fn to_cursor(position: &RunPosition) -> String {
 /// Cancels one page of the runs that `query` matches.
 pub(super) async fn cancel_runs(
     api: &Api,
-    attempt: &Attempt,
+    attempt: &RequestAttempt,
     query: &SearchQuery,
     position: RunPosition,
     dry_run: bool,

@@ -31,7 +31,7 @@ use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, Notificatio
 use crate::annotations::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
 use crate::offload::{poll_on_blocking_pool, run_blocking};
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanRead, CanSend, CanSendBatch};
 use crate::request::body::{
     BufferedBody, MAX_BATCH_BYTES, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, parse_json, parse_notification,
@@ -315,7 +315,7 @@ request! {
 )]
 pub async fn cancel(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     Id(id): Id<NotificationId>,
     request: Request,

@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 use crate::annotations::{ListProblems, PathIdProblems, PauseProblems, closed_sets};
 use crate::key_format::LIVE_ENVIRONMENT;
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::state::{Api, SharedApi};
@@ -194,7 +194,7 @@ pub async fn list(State(api): State<SharedApi>, auth: Authorized<CanAdmin>) -> R
 )]
 pub async fn remove(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanAdmin>,
     PausePath(id): PausePath,
 ) -> Result<StatusCode, Problem> {

@@ -19,7 +19,7 @@ use belfry_request::object::RequestObject as _;
 
 use super::view::PreferencesView;
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::Permission;
 use crate::request::query::QueryParams;
 use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
@@ -169,7 +169,7 @@ impl PreferenceAccess {
     pub async fn resubscribe(
         &self,
         api: &Api,
-        attempt: &Attempt,
+        attempt: &RequestAttempt,
         body: &Node<'_>,
         extra_fields: &[&str],
     ) -> Result<(), Problem> {

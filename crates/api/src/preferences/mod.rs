@@ -21,7 +21,7 @@ use self::view::PreferencesView;
 use crate::annotations::{BodyProblems, ConflictProblems, Identifier, PathIdProblems};
 use crate::problem::Problem;
 use crate::recipients::RecipientPath;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
@@ -128,7 +128,7 @@ pub(crate) async fn update(
 )]
 pub(crate) async fn resubscribe(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: KeyOrToken<CanSend, OwnPreferences>,
     RecipientPath(id): RecipientPath,
     request: Request,

@@ -31,7 +31,7 @@ use crate::paging::NextPage;
 use crate::problem::Problem;
 use crate::recipients::RecipientView;
 use crate::recipients::destinations::DestinationView;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::state::SharedApi;
 use crate::suppressions::SuppressionView;
@@ -144,7 +144,7 @@ const NOT_ERASABLE: [&str; 4] = [
 )]
 pub(crate) async fn erase(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<Json<Erasure>, Problem> {

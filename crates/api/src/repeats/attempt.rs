@@ -16,7 +16,7 @@ use crate::state::{Api, SharedApi, store_problem};
 
 /// One attempt of a request to a `recorded` route. Without an idempotency key, it stores nothing.
 #[derive(Clone, Default)]
-pub struct Attempt(pub(super) Option<Arc<KeyedAttempt>>);
+pub struct RequestAttempt(pub(super) Option<Arc<KeyedAttempt>>);
 
 pub(super) struct KeyedAttempt {
     pub key: RecordedRequestKey,
@@ -25,7 +25,7 @@ pub(super) struct KeyedAttempt {
     pub body_override: OnceLock<Option<String>>,
 }
 
-impl FromRequestParts<SharedApi> for Attempt {
+impl FromRequestParts<SharedApi> for RequestAttempt {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &SharedApi) -> Result<Self, Infallible> {
@@ -33,7 +33,7 @@ impl FromRequestParts<SharedApi> for Attempt {
     }
 }
 
-impl Attempt {
+impl RequestAttempt {
     pub(crate) const fn has_key(&self) -> bool {
         self.0.is_some()
     }

@@ -10,9 +10,9 @@ use axum::response::{IntoResponse as _, Response};
 use belfry_request::canonical::to_canonical_json;
 use percent_encoding::percent_decode_str;
 
-use super::attempt::{Attempt, KeyedAttempt};
+use super::attempt::{KeyedAttempt, RequestAttempt};
 use super::receipts::{Answer, RecordedRequest, RecordedRequestKey};
-use super::requester::Requester;
+use super::requester::KeyScope;
 use super::{Recording, Replay};
 use crate::handler::ErasedHandler;
 use crate::problem::{Code, Problem};
@@ -51,7 +51,7 @@ pub(crate) async fn run_once(
         store_answer(&api, &attempt.key, &answer).await?;
         return Ok(replay(api, &recording.replay, answer, request).await);
     }
-    request.extensions_mut().insert(Attempt(Some(Arc::clone(&attempt))));
+    request.extensions_mut().insert(RequestAttempt(Some(Arc::clone(&attempt))));
     let response = handler(request, Arc::clone(&api)).await;
     if response.status().is_success() {
         record(&api, &recording.replay, &attempt, response).await
@@ -61,7 +61,7 @@ pub(crate) async fn run_once(
 }
 
 /// Ignores the differences between clients in percent-encoding and in the layout of JSON.
-fn receipt_key(api: &Api, requester: &Requester, parts: &Parts, body: &[u8]) -> RecordedRequestKey {
+fn receipt_key(api: &Api, requester: &KeyScope, parts: &Parts, body: &[u8]) -> RecordedRequestKey {
     // Earlier releases ignored the header on these routes, so no value is refused.
     let key = idempotency_key(&parts.headers)
         .map_or_else(|_| parts.headers[IDEMPOTENCY_KEY].as_bytes().to_vec(), String::into_bytes);

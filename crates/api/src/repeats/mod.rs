@@ -5,7 +5,7 @@ mod middleware;
 mod receipts;
 mod requester;
 
-pub use attempt::Attempt;
+pub use attempt::RequestAttempt;
 pub(crate) use middleware::{needs_receipt, run_once};
 pub(crate) use requester::{Authenticate, key, key_across_resets, key_or_token};
 
@@ -37,7 +37,7 @@ pub(crate) enum Replay {
     Stored,
     /// A handler that reads the resource's current state.
     Read(ErasedHandler),
-    /// The route's own handler, whose [selection](Attempt::select) makes it harmless to run again.
+    /// The route's own handler, whose [selection](RequestAttempt::select) makes it harmless to run again.
     Rerun,
 }
 

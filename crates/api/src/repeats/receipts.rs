@@ -10,7 +10,7 @@ use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::requester::Requester;
+use super::requester::KeyScope;
 use crate::problem::Problem;
 use crate::state::Api;
 
@@ -55,13 +55,13 @@ pub(super) struct RecordedRequestKey {
 }
 
 impl RecordedRequestKey {
-    pub fn new(api: &Api, requester: &Requester, key: &[u8], request_parts: &[&[u8]]) -> Self {
+    pub fn new(api: &Api, requester: &KeyScope, key: &[u8], request_parts: &[&[u8]]) -> Self {
         let request_hash = api.platform.secret.hash(&[&[key], request_parts].concat());
         let (scope, name, brand) = match requester {
-            Requester::Key { owner, namespace } => {
+            KeyScope::Key { owner, namespace } => {
                 (owner.document_key("request receipt", &[namespace]), &request_hash[..], "")
             }
-            Requester::Token { owner, recipient, brand } => {
+            KeyScope::Token { owner, recipient, brand } => {
                 (owner.document_key("token receipts", &[]), recipient.as_bytes(), brand.as_str())
             }
         };

@@ -12,18 +12,18 @@ use crate::request::recipient_auth::{KeyOrToken, Scope};
 use crate::state::SharedApi;
 
 /// Whose idempotency keys a request shares.
-pub(crate) enum Requester {
+pub(crate) enum KeyScope {
     Key { owner: Owner, namespace: String },
     Token { owner: Owner, recipient: String, brand: String },
 }
 
-type Authentication<'a> = BoxFuture<'a, Result<Requester, Problem>>;
+type Authentication<'a> = BoxFuture<'a, Result<KeyScope, Problem>>;
 pub(crate) type Authenticate = for<'a> fn(&'a mut Parts, &'a SharedApi) -> Authentication<'a>;
 
 pub(crate) fn key<'a, P: Permission>(parts: &'a mut Parts, api: &'a SharedApi) -> Authentication<'a> {
     Box::pin(async move {
         let caller = Authorized::<P>::from_request_parts(parts, api).await?.caller;
-        Ok(Requester::Key { owner: caller.owner(), namespace: caller.namespace.clone() })
+        Ok(KeyScope::Key { owner: caller.owner(), namespace: caller.namespace.clone() })
     })
 }
 
@@ -31,7 +31,7 @@ pub(crate) fn key<'a, P: Permission>(parts: &'a mut Parts, api: &'a SharedApi) -
 pub(crate) fn key_across_resets<'a>(parts: &'a mut Parts, api: &'a SharedApi) -> Authentication<'a> {
     Box::pin(async move {
         let caller = Authorized::<CanSend>::from_request_parts(parts, api).await?.caller;
-        Ok(Requester::Key { owner: caller.owner().in_generation(0), namespace: caller.namespace.clone() })
+        Ok(KeyScope::Key { owner: caller.owner().in_generation(0), namespace: caller.namespace.clone() })
     })
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn key_or_token<'a, S: Scope>(parts: &'a mut Parts, api: &'a SharedAp
         let token = KeyOrToken::<CanSend, S>::from_request_parts(parts, api).await?;
         let parameters = RawPathParams::from_request_parts(parts, api).await.map_err(|_| Problem::not_found())?;
         let (_, recipient) = parameters.iter().next().ok_or_else(Problem::not_found)?;
-        Ok(Requester::Token {
+        Ok(KeyScope::Token {
             owner: token.owner,
             recipient: recipient.to_owned(),
             brand: token.brand.unwrap_or_default(),

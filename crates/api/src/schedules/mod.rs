@@ -18,7 +18,7 @@ pub use view::{SchedulePage, ScheduleView};
 use crate::annotations::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
@@ -203,7 +203,7 @@ pub async fn pause(
 )]
 pub async fn resume(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     ScheduleName(name): ScheduleName,
 ) -> Result<Json<ScheduleView>, Problem> {

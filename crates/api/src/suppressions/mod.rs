@@ -23,7 +23,7 @@ use utoipa::ToSchema;
 use crate::annotations::{BodyProblems, ListProblems, PathIdProblems, SuppressionProblems, closed_sets};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager, page};
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::state::SharedApi;
@@ -146,7 +146,7 @@ impl FromRequestParts<SharedApi> for SuppressionPath {
 )]
 pub async fn put(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<(StatusCode, WarningHeaders, Json<SuppressionView>), Problem> {
@@ -260,7 +260,7 @@ pub async fn list(
 )]
 pub async fn remove(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     SuppressionPath(id): SuppressionPath,
 ) -> Result<StatusCode, Problem> {

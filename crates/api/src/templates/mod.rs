@@ -22,7 +22,7 @@ use crate::annotations::{ListProblems, PathIdLookupProblems, PathIdProblems, Tem
 use crate::key_audit::KeyAudit;
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::Problem;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates};
 use crate::request::query::QueryParams;
 use crate::state::SharedApi;
@@ -163,7 +163,7 @@ pub async fn put(
 )]
 pub async fn publish(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     TemplateName(name): TemplateName,

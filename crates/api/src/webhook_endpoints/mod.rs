@@ -24,7 +24,7 @@ use crate::annotations::{
 use crate::paging::{NOT_FROM_RESPONSE, NextPage, Page, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::request::query;
@@ -251,7 +251,7 @@ async fn update_health(
 )]
 pub(crate) async fn enable(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
 ) -> Result<Json<EndpointView>, Problem> {

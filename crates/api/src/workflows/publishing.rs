@@ -26,7 +26,7 @@ use super::validation::{authorize_fetches, live_workflow, step_warnings, validat
 use crate::annotations::{PathIdProblems, WorkflowEditProblems};
 use crate::key_audit::KeyAudit;
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanEditTemplates};
 use crate::state::{Api, SharedApi};
 
@@ -138,7 +138,7 @@ pub(super) async fn publish_workflow(
 )]
 pub(crate) async fn publish(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     WorkflowName(name): WorkflowName,

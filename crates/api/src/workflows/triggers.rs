@@ -25,7 +25,7 @@ use crate::key_audit::KeyAudit;
 use crate::offload::poll_on_blocking_pool;
 use crate::paging::Page;
 use crate::problem::{Code, Problem};
-use crate::repeats::Attempt;
+use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
 use crate::request::body::{
     BufferedBody, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, OFFLOAD_THRESHOLD_BYTES, parse_json,
@@ -206,7 +206,7 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
 )]
 pub(crate) async fn cancel(
     State(api): State<SharedApi>,
-    attempt: Attempt,
+    attempt: RequestAttempt,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
     TriggeredWorkflowName(name): TriggeredWorkflowName,
