@@ -9,7 +9,7 @@ use crate::history_status::HistoryFault;
 use crate::platform::Platform;
 use crate::ports::StoreError;
 use crate::ports::deliveries::DeliveryStore;
-use crate::ports::history::Timeline;
+use crate::ports::history::ServerTimeline;
 
 /// A marker showing that records have moved to a history store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ pub struct PairedDatabase {
     pub is_abandoned: bool,
     /// The newest timeline that any node has seen, so that none returns to a former primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub timeline: Option<Timeline>,
+    pub timeline: Option<ServerTimeline>,
 }
 
 impl Document for PairedDatabase {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::ports::history::{HistoryIdentity, Timeline};
+use belfry_core::ports::history::{HistoryIdentity, ServerTimeline};
 use belfry_domain::NotificationId;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -74,7 +74,7 @@ struct Connection {
     /// The task that does the socket I/O. Dropping it closes the socket.
     _driver: JoinSet<()>,
     /// Read only if there are several hosts.
-    timeline: Option<Timeline>,
+    timeline: Option<ServerTimeline>,
     opened_at: Instant,
 }
 

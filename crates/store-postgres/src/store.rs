@@ -10,7 +10,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::changes::{ChangeEntry, ChangePosition};
 use belfry_core::ports::history::{
     AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
-    HistoryStore, MovedDuplicate, RowVersion, Timeline, TombstonePage, UpsertResult,
+    HistoryStore, MovedDuplicate, RowVersion, ServerTimeline, TombstonePage, UpsertResult,
 };
 use belfry_core::ports::mirror::{MirrorHeader, MirrorRow};
 use belfry_core::ports::search::SearchQuery;
@@ -96,7 +96,7 @@ impl HistoryStore for PostgresHistory {
         Ok(self.ensure_writable().await?)
     }
 
-    fn merge_timeline(&self, known: Option<Timeline>) -> Option<Timeline> {
+    fn merge_timeline(&self, known: Option<ServerTimeline>) -> Option<ServerTimeline> {
         self.pool.write_health.newest_timeline.merge(known).filter(|_| self.pool.has_several_hosts())
     }
 

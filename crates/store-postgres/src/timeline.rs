@@ -1,7 +1,7 @@
 //! Tells a promoted server from the primary that it replaced, which may still accept writes. Every promotion begins a
 //! timeline with a higher number.
 
-use belfry_core::ports::history::Timeline;
+use belfry_core::ports::history::ServerTimeline;
 use parking_lot::Mutex;
 use tokio_postgres::Client;
 
@@ -11,18 +11,18 @@ const READ_TIMELINE: &str = "
     FROM pg_control_system()";
 
 /// Returns `None` if the server does not reveal its timeline.
-pub(crate) async fn read(client: &Client) -> Option<Timeline> {
+pub(crate) async fn read(client: &Client) -> Option<ServerTimeline> {
     let row = client.query_typed(READ_TIMELINE, &[]).await.ok()?.pop()?;
-    Some(Timeline { system: row.try_get(0).ok()?, number: row.try_get(1).ok()? })
+    Some(ServerTimeline { system: row.try_get(0).ok()?, number: row.try_get(1).ok()? })
 }
 
 /// The newest timeline that any of this process's connections, or another node, has seen.
 #[derive(Default)]
-pub(crate) struct NewestTimeline(Mutex<Option<Timeline>>);
+pub(crate) struct NewestTimeline(Mutex<Option<ServerTimeline>>);
 
 impl NewestTimeline {
     /// Remembers `known` if it is newer, and returns the newest. A connection knows better which system is in use.
-    pub fn merge(&self, known: Option<Timeline>) -> Option<Timeline> {
+    pub fn merge(&self, known: Option<ServerTimeline>) -> Option<ServerTimeline> {
         let mut newest = self.0.lock();
         if known.is_some_and(|known| newest.is_none_or(|own| own.system == known.system && own.number < known.number)) {
             *newest = known;
@@ -31,7 +31,7 @@ impl NewestTimeline {
     }
 
     /// Remembers `timeline` unless it is outdated, and returns whether it is.
-    pub fn is_outdated(&self, timeline: Option<Timeline>) -> bool {
+    pub fn is_outdated(&self, timeline: Option<ServerTimeline>) -> bool {
         let Some(timeline) = timeline else { return false };
         let mut newest = self.0.lock();
         let is_outdated =

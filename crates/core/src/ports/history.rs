@@ -319,7 +319,7 @@ pub struct HistoryIdentity {
 
 /// Tells a promoted database server from the primary that it replaced. Every promotion raises the number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Timeline {
+pub struct ServerTimeline {
     /// Shared by a primary and its standbys.
     pub system: i64,
     pub number: i32,
@@ -344,7 +344,7 @@ pub trait HistoryStore: Send + Sync + 'static {
 
     /// Stops using the servers that are older than `known`, and returns the newest timeline that this process has seen.
     /// Returns `None` if the store has no servers to choose from.
-    fn merge_timeline(&self, _known: Option<Timeline>) -> Option<Timeline> {
+    fn merge_timeline(&self, _known: Option<ServerTimeline>) -> Option<ServerTimeline> {
         None
     }
 
