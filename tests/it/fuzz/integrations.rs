@@ -3,13 +3,13 @@
 use belfry_core::policy::integrations::{IntegrationTarget, SmtpRules};
 use belfry_service::integrations::alerts::AlertGroup;
 use belfry_service::integrations::apprise::AppriseRequest;
-use belfry_service::integrations::{InboundMessage, mail};
+use belfry_service::integrations::{IntegrationMessage, mail};
 
 use super::fuzz;
 
 /// Asserts that no input can break out of its header or subject line. Always returns `true`, which tells the fuzzer
 /// that the input parsed.
-fn check_no_line_injection(message: &InboundMessage) -> bool {
+fn check_no_line_injection(message: &IntegrationMessage) -> bool {
     let headers =
         message.content.get("headers").and_then(|value| value.as_object()).into_iter().flat_map(|value| value.values());
     let raw_headers = message.content.get("raw_headers").and_then(|value| value.as_array()).into_iter().flatten();

@@ -16,7 +16,7 @@ use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::store_deadline;
 use belfry_request::caller::Caller;
 use belfry_request::fields::{FieldProblem, summarize_problems};
-use belfry_service::integrations::InboundMessage;
+use belfry_service::integrations::IntegrationMessage;
 use belfry_service::integrations::alerts::AlertGroup;
 use belfry_service::integrations::apprise::AppriseRequest;
 use serde::Serialize;
@@ -60,7 +60,7 @@ impl IntoResponse for Relayed {
 /// # Errors
 /// A temporary error takes precedence over a permanent one, because resending the same message completes the
 /// remaining destinations.
-async fn relay(api: &SharedApi, caller: &Caller, message: InboundMessage) -> Result<Relayed, Problem> {
+async fn relay(api: &SharedApi, caller: &Caller, message: IntegrationMessage) -> Result<Relayed, Problem> {
     let recipient_names = message.to.iter().filter_map(|addressee| addressee.recipient.clone()).collect();
     let stored_recipients = Arc::new(
         api.call_store("recipient", api.deps.services.loader.load_stored_recipients(caller, recipient_names)).await?,
@@ -259,7 +259,7 @@ async fn handle_apprise(
                 .await?
         }
     };
-    relay(api, caller, InboundMessage { key: format!("apprise {key}"), traceparent: trace_parent, ..message }).await
+    relay(api, caller, IntegrationMessage { key: format!("apprise {key}"), traceparent: trace_parent, ..message }).await
 }
 
 /// Receive an Alertmanager webhook
@@ -314,7 +314,7 @@ pub(crate) async fn receive_alertmanager(
             api.features.integrations.dedup_window_key(caller, (&group, &group_state_json), dedup_window),
         )
         .await?;
-    relay(&api, caller, InboundMessage { key: format!("alerts {key}"), ..message }).await
+    relay(&api, caller, IntegrationMessage { key: format!("alerts {key}"), ..message }).await
 }
 
 /// Receive a Grafana webhook
@@ -349,7 +349,7 @@ pub(crate) async fn receive_grafana(
 fn charge_rate_limit_per_destination(
     api: &Api,
     auth: &Authorized<CanSendBatch>,
-    message: &InboundMessage,
+    message: &IntegrationMessage,
 ) -> Result<(), Problem> {
     api.charge_rate_limit(
         &auth.key.hash,

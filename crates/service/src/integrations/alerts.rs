@@ -14,7 +14,7 @@ use belfry_request::json::parse_lenient;
 use serde::Deserialize;
 use serde_json::{Map, json};
 
-use super::{InboundMessage, content_for_all_channels, to_single_line, truncate};
+use super::{IntegrationMessage, content_for_all_channels, to_single_line, truncate};
 
 /// Maximum number of alerts listed in a message; the rest are only counted.
 const MAX_LISTED_ALERTS: usize = 20;
@@ -101,7 +101,7 @@ impl AlertGroup {
     /// Builds the message, with an empty idempotency key. It is sent to untagged destinations and to those tagged with
     /// the severity of one of the alerts.
     #[must_use]
-    pub fn to_message(&self, target: &IntegrationTarget) -> InboundMessage {
+    pub fn to_message(&self, target: &IntegrationTarget) -> IntegrationMessage {
         let firing_count = self.alerts.iter().filter(|alert| alert.status == AlertStatus::Firing).count();
         let non_blank = |text: &Option<String>| text.clone().filter(|value| !value.trim().is_empty());
         let title = non_blank(&self.title).unwrap_or_else(|| self.default_title(firing_count));
@@ -120,7 +120,7 @@ impl AlertGroup {
         request_fields.extend(
             alert_name.filter(|value| !value.is_empty()).map(|alert_name| ("reference".to_owned(), alert_name.into())),
         );
-        InboundMessage {
+        IntegrationMessage {
             key: String::new(),
             via: EntryPoint::Http,
             traceparent: None,

@@ -15,7 +15,7 @@ use mail_parser::decoders::html::html_to_text;
 use serde_json::{Map, Value, json};
 
 use super::{
-    InboundMessage, content_for_all_channels, content_hashes_json, join_with_spaces, mime, strip_control_chars,
+    IntegrationMessage, content_for_all_channels, content_hashes_json, join_with_spaces, mime, strip_control_chars,
 };
 
 const MESSAGE_TYPES: [&str; 4] = ["info", "success", "warning", "failure"];
@@ -204,7 +204,7 @@ impl AppriseRequest {
     ///
     /// # Errors
     /// A field is invalid.
-    pub fn into_message(mut self, class: &str, to: Vec<Destination>) -> Result<InboundMessage> {
+    pub fn into_message(mut self, class: &str, to: Vec<Destination>) -> Result<IntegrationMessage> {
         let (message_type, format) =
             (self.read_choice("type", &MESSAGE_TYPES)?, self.read_choice("format", &BODY_FORMATS)?);
         let files = std::mem::take(&mut self.files);
@@ -235,7 +235,7 @@ impl AppriseRequest {
         {
             content.extend(build_content(text.trim_end()));
         }
-        Ok(InboundMessage {
+        Ok(IntegrationMessage {
             key: String::new(),
             via: EntryPoint::Http,
             traceparent: None,
@@ -300,7 +300,7 @@ mod tests {
         assert!(AppriseRequest::parse("application/json", urls.as_bytes()).is_err());
     }
 
-    fn parse_message(request: &Value) -> InboundMessage {
+    fn parse_message(request: &Value) -> IntegrationMessage {
         let parsed = AppriseRequest::parse("application/json", request.to_string().as_bytes()).unwrap();
         parsed.into_message("receipt", Vec::new()).unwrap()
     }

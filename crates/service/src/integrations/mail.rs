@@ -19,7 +19,7 @@ use mail_parser::{Addr, Address, Message};
 use serde_json::{Map, Value, json};
 
 use self::content::EmailContent;
-use super::{Addressee, InboundMessage, mime, to_single_line};
+use super::{Addressee, IntegrationMessage, mime, to_single_line};
 
 const BELFRY_HEADER_PREFIX: &str = "x-belfry-";
 /// `X-Belfry-` headers that become the request members of the same name.
@@ -34,7 +34,7 @@ pub fn parse_email(
     envelope_recipients: &[String],
     rules: &SmtpRules,
     fallback_key: String,
-) -> Result<InboundMessage, &'static str> {
+) -> Result<IntegrationMessage, &'static str> {
     let message =
         mime::parse(raw).ok_or("the message has no header, or has more than 500 parts or 1 MiB of headers")?;
     let header = |name: &str| {
@@ -79,7 +79,7 @@ pub fn parse_email(
             recipient: recipient.clone(),
         }
     };
-    Ok(InboundMessage {
+    Ok(IntegrationMessage {
         key: format!("smtp {}", key.unwrap_or(fallback_key)),
         via: EntryPoint::Smtp,
         traceparent: header("traceparent").and_then(|text| parse_traceparent(&text)),

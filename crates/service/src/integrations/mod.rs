@@ -42,7 +42,7 @@ const EMAIL_CONTENT_FIELDS: [&str; 9] =
     ["from", "reply_to", "subject", "text", "html", "headers", "raw_headers", "attachments", "alternatives"];
 
 /// A message received by an integration, addressed to one or more destinations.
-pub struct InboundMessage {
+pub struct IntegrationMessage {
     /// Idempotency key of the whole message; each destination's key derives from it.
     pub key: String,
     pub via: EntryPoint,
@@ -89,7 +89,7 @@ impl Addressee {
     }
 }
 
-impl InboundMessage {
+impl IntegrationMessage {
     /// Returns everything that distinguishes this message from others, for deduplication when it has no key.
     #[must_use]
     pub fn content_identity(&self) -> String {
@@ -158,7 +158,7 @@ impl IntegrationService {
     pub async fn prepare_copy(
         &self,
         context: RequestContext<'_>,
-        message: &InboundMessage,
+        message: &IntegrationMessage,
         addressee: &Addressee,
     ) -> Result<Candidate, StoreError> {
         let (kind, destination) = addressee.normalized_destination();

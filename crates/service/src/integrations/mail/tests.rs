@@ -6,7 +6,7 @@ use belfry_core::policy::integrations::SmtpRules;
 use serde_json::{Value, json};
 
 use super::parse_email;
-use crate::integrations::{InboundMessage, content_hashes_json};
+use crate::integrations::{IntegrationMessage, content_hashes_json};
 
 /// `(charset name, encoded bytes, expected decoded text)`. The bytes were encoded with Python's codecs.
 const CHARSET_CASES: &[(&str, &[u8], &str)] = &[
@@ -38,11 +38,11 @@ const INVITATION_PARTS: [(&str, &str); 4] = [
     ("text/calendar; method=REQUEST", "BEGIN:VCALENDAR\r\nEND:VCALENDAR"),
 ];
 
-fn try_parse(raw: &[u8], rules: &SmtpRules) -> Result<InboundMessage, &'static str> {
+fn try_parse(raw: &[u8], rules: &SmtpRules) -> Result<IntegrationMessage, &'static str> {
     parse_email(raw, &["ann@example.com".into()], rules, "key".into())
 }
 
-fn parse(raw: impl AsRef<[u8]>) -> InboundMessage {
+fn parse(raw: impl AsRef<[u8]>) -> IntegrationMessage {
     try_parse(raw.as_ref(), &SmtpRules::default()).unwrap()
 }
 
@@ -240,7 +240,7 @@ fn quoted_display_name_containing_a_comma_is_not_split() {
     assert_eq!(parse(format!("From: {from}\r\n\r\nt")).content["from"], from);
 }
 
-fn parse_as_relay(headers: &str) -> InboundMessage {
+fn parse_as_relay(headers: &str) -> IntegrationMessage {
     let rules = SmtpRules { keep_headers: true, ..SmtpRules::default() };
     try_parse(format!("{headers}\r\n\r\nt").as_bytes(), &rules).unwrap()
 }
