@@ -6,7 +6,7 @@ use belfry_core::policy::DeviceScope;
 use belfry_domain::ChannelKind;
 use belfry_domain::destination::SLOT_SEPARATOR;
 use belfry_request::address;
-use belfry_templates::inputs::{DEVICE_SLOT_PREFIX, Device};
+use belfry_templates::inputs::{DEVICE_SLOT_PREFIX, FrozenDevice};
 
 /// One destination address of a notification.
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ impl AddressSlot {
 
 /// Returns the app and environment that a device belongs to.
 #[must_use]
-pub fn device_scope(device: &Device) -> DeviceScope<'_> {
+pub fn device_scope(device: &FrozenDevice) -> DeviceScope<'_> {
     DeviceScope { app: device.app.as_deref(), environment: device.environment.as_deref() }
 }
 

@@ -12,7 +12,7 @@ use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::caller::Caller;
 use belfry_request::recipient::ParsedRecipient;
 use belfry_request::{address, phone};
-use belfry_templates::inputs::{Destinations, Device};
+use belfry_templates::inputs::{Destinations, FrozenDevice};
 
 use super::brands::LoadedBrands;
 use super::destinations::LazyDestinations;
@@ -188,8 +188,8 @@ pub(super) fn channels_left_to_profile(to: &Destinations) -> Vec<ChannelKind> {
     ChannelKind::matching(|channel| channel.has_profile_address() && !to.has_address(channel)).collect()
 }
 
-fn to_input_device(stored: &belfry_core::ports::recipients::Device) -> Device {
-    Device {
+fn to_input_device(stored: &belfry_core::ports::recipients::Device) -> FrozenDevice {
+    FrozenDevice {
         kind: stored.kind,
         token: stored.token.token.clone(),
         app: stored.app.clone(),

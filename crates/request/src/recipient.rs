@@ -7,7 +7,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_core::message::{Address, Mailbox, PushType, mail};
 use belfry_core::ports::recipients::MAX_ATTRIBUTES;
 use belfry_domain::ChannelKind;
-use belfry_templates::inputs::{Destinations, Device};
+use belfry_templates::inputs::{Destinations, FrozenDevice};
 
 use super::address;
 use super::fields::{FieldProblem, Problems};
@@ -47,7 +47,7 @@ request! {
         pub email: Option<Mailbox> = mailbox().example("ann@example.com"),
         /// A phone number in E.164 format.
         pub phone: Option<Address> = phone_number(),
-        pub devices: Vec<Device> = list(MAX_DEVICES, nested().then(DeviceRequest::validate)),
+        pub devices: Vec<FrozenDevice> = list(MAX_DEVICES, nested().then(DeviceRequest::validate)),
         /// Sends pushes only to the devices that are registered with this `app`. One in `devices` that names none gets it.
         pub app: Option<String> = text(255),
         /// Sends the push only to the tokens of this Live Activity. It must have `apns.push_type` `liveactivity`.
@@ -206,7 +206,7 @@ fn read_mailbox(node: &Node<'_>, problems: &mut Problems) -> Option<Mailbox> {
 impl DeviceRequest<'_> {
     /// Token syntax is left to the provider, so that a malformed token fails only its own delivery, not the whole
     /// request and its other recipients.
-    pub fn validate(self, problems: &mut Problems) -> Option<Device> {
+    pub fn validate(self, problems: &mut Problems) -> Option<FrozenDevice> {
         let Self { kind, mut token, mut subscription, app, environment, activity, push_type, previous_token } = self;
         if previous_token.is_some() {
             problems.add("/previous_token", "is allowed only when registering a device");
@@ -233,14 +233,14 @@ impl DeviceRequest<'_> {
             }
             (false, false) => problems.check("", Err("must have a token, or for web_push a subscription")),
         };
-        Some(Device { kind: kind?, token: token?, app, environment, activity, push_type, id: None })
+        Some(FrozenDevice { kind: kind?, token: token?, app, environment, activity, push_type, id: None })
     }
 }
 
 /// Checks a token's format and returns the pointer and detail of any error. Used at device registration, where the
 /// token is the whole request and no other delivery depends on it.
 #[must_use]
-pub fn token_format_error(device: &Device) -> Option<(&'static str, &'static str)> {
+pub fn token_format_error(device: &FrozenDevice) -> Option<(&'static str, &'static str)> {
     let text = &device.token.0;
     match device.kind {
         ChannelKind::Apns => {

@@ -64,7 +64,7 @@ struct InputsSummary {
     code: Option<String>,
 }
 
-/// The members of [`Device`] that routing needs. They can be read whichever version wrote the rest.
+/// The members of [`FrozenDevice`] that routing needs. They can be read whichever version wrote the rest.
 #[derive(Deserialize)]
 pub struct DeviceSummary {
     id: Option<String>,
@@ -183,7 +183,7 @@ pub struct Destinations {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phone: Option<Address>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub devices: Vec<Device>,
+    pub devices: Vec<FrozenDevice>,
     /// Only devices of this app are addressed, also when a delivery is readdressed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
@@ -210,7 +210,7 @@ pub struct StoredDestination {
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub struct Device {
+pub struct FrozenDevice {
     /// `apns`, `fcm`, `web_push` or `expo`.
     pub kind: ChannelKind,
     /// The token, or for web push the subscription's JSON text.
@@ -345,7 +345,7 @@ pub struct RelayedHeaders {
     pub original: OriginalHeaders,
 }
 
-impl Device {
+impl FrozenDevice {
     /// Returns the device's address slot. `index` is its position in the device list.
     fn slot(&self, index: usize) -> String {
         device_slot(self.id.as_deref(), index)
@@ -373,7 +373,7 @@ impl Destinations {
 
     /// Returns the device in this address slot, if the slot is a device's.
     #[must_use]
-    pub fn device(&self, slot: &str) -> Option<&Device> {
+    pub fn device(&self, slot: &str) -> Option<&FrozenDevice> {
         self.devices.iter().enumerate().find(|(index, device)| device.slot(*index) == slot).map(|(_, device)| device)
     }
 

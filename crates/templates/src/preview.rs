@@ -16,7 +16,7 @@ use serde_json::value::RawValue;
 use thiserror::Error;
 
 use crate::files::{HTML, PUSH, SLACK, SMS, SUBJECT, TEXT, WHATSAPP};
-use crate::inputs::{ContentSource, Destinations, Device, RecipientLinks, RenderInputs};
+use crate::inputs::{ContentSource, Destinations, FrozenDevice, RecipientLinks, RenderInputs};
 use crate::people::People;
 use crate::{MAX_PUSH_BYTES, RenderError, RenderErrorKind, TemplateCatalog};
 
@@ -298,7 +298,7 @@ pub(super) fn decoded_len(attachment: &Attachment) -> usize {
 
 /// Builds inputs for a sample recipient with an address on every channel.
 fn sample_inputs(catalog: &TemplateCatalog, template: &TemplateRef, data: Box<RawValue>) -> RenderInputs {
-    let device = |kind| Device {
+    let device = |kind| FrozenDevice {
         kind,
         token: Address("sample".to_owned()),
         app: None,

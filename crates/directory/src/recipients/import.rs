@@ -12,7 +12,7 @@ use belfry_request::object::{Field, RequestObject as _, request};
 use belfry_request::recipient::{DeviceRequest, ProfileRequest};
 use belfry_request::rules::{self, Reader, Rule};
 use belfry_request::schema::{Components, Kind, Object, named_schema};
-use belfry_templates::inputs::Device;
+use belfry_templates::inputs::FrozenDevice;
 
 use super::patch::ProfilePatch;
 use super::request::{InlineRecipient, id_rule, inline_schema};
@@ -22,7 +22,7 @@ use crate::preferences::request::PreferencesRequest;
 /// A device with its id.
 pub struct ImportedDevice {
     pub id: String,
-    pub device: Device,
+    pub device: FrozenDevice,
 }
 
 /// One item of `POST /v1/recipients`.

@@ -47,7 +47,7 @@ pub struct Upserted<T> {
 
 /// The body of a device's registration.
 pub struct DeviceRegistration {
-    pub device: inputs::Device,
+    pub device: inputs::FrozenDevice,
     previous_token: Option<Address>,
 }
 
@@ -141,8 +141,8 @@ impl RecipientService {
         }
     }
 
-    fn new_device(&self, id: &str, device: inputs::Device) -> NewDevice {
-        let inputs::Device { kind, token, app, environment, activity, push_type, id: _ } = device;
+    fn new_device(&self, id: &str, device: inputs::FrozenDevice) -> NewDevice {
+        let inputs::FrozenDevice { kind, token, app, environment, activity, push_type, id: _ } = device;
         NewDevice {
             id: id.to_owned(),
             kind,
@@ -185,7 +185,7 @@ pub fn read_device(node: &Node<'_>) -> Result<DeviceRegistration, Vec<FieldProbl
     })
 }
 
-fn validate_device(request: DeviceRequest<'_>, problems: &mut Problems) -> Option<inputs::Device> {
+fn validate_device(request: DeviceRequest<'_>, problems: &mut Problems) -> Option<inputs::FrozenDevice> {
     let has_token = request.token.is_present();
     let device = request.validate(problems)?;
     if device.kind == ChannelKind::WebPush && has_token {

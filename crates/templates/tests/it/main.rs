@@ -34,7 +34,7 @@ use std::path::Path;
 use belfry_core::message::{Address, EmailMessage, Mailbox, RenderedContent};
 use belfry_domain::ChannelKind;
 use belfry_domain::engagement::Tracked;
-use belfry_templates::inputs::{ContentSource, Destinations, Device, InlineMessage, RenderInputs};
+use belfry_templates::inputs::{ContentSource, Destinations, FrozenDevice, InlineMessage, RenderInputs};
 use belfry_templates::tracking::{Tracking, add_tracking};
 use belfry_templates::{RenderError, RenderRules, TemplateCatalog};
 use serde_json::value::RawValue;
@@ -46,7 +46,7 @@ pub fn mailbox(name: Option<&str>, email: &str) -> Mailbox {
 
 /// Returns a recipient with an address on every channel.
 pub fn full_recipient() -> Destinations {
-    let device = |kind, token: &str| Device {
+    let device = |kind, token: &str| FrozenDevice {
         kind,
         token: Address(token.to_owned()),
         app: None,
