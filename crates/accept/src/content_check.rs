@@ -156,7 +156,7 @@ impl ContentCheck for TemplateCatalog {
                     if !problems.contains(&problem) {
                         problems.push(problem);
                     }
-                    // Each further slot could take as long to fail.
+                    // Stop at the first timeout or limit, because every other address would take as long to fail.
                     if matches!(error.kind, RenderErrorKind::LimitExceeded | RenderErrorKind::TimedOut) {
                         break;
                     }
@@ -186,7 +186,8 @@ fn to_field_problem(source: &ContentSource, error: &RenderError) -> FieldProblem
     }
 }
 
-/// Redirects a pointer at a missing part of a person, which is not in the request's data, to where they are named.
+/// A template reads people under `/data/belfry`, which the caller never sent. Returns the request's field that names
+/// the person instead.
 #[must_use]
 pub fn person_pointer(pointer: String) -> String {
     match pointer.strip_prefix("/data/belfry/") {

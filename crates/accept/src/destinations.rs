@@ -47,7 +47,7 @@ impl LazyDestinations {
             Some(Ok(Some(stored))) => stored,
             Some(Ok(None)) | None => return Ok(()),
             Some(Err(error)) if let Some(key) = error.missing_key() => return Err(unreadable::destinations_key(key)),
-            // Waiting cannot repair it, and would block the rest of the batch.
+            // Refuse only this request. A retry cannot repair a corrupt record, and would hold up the whole batch.
             Some(Err(StoreError::Corrupt(_))) => {
                 return Err(FieldProblem::new("/to/recipient", "has corrupt destinations; delete the recipient"));
             }
@@ -80,7 +80,8 @@ impl LazyDestinations {
         Ok(loaded)
     }
 
-    /// Limits an unreadable generation to the recipients with a destination for its brand.
+    /// Reads the brands' generations for each recipient separately, so that one unreadable brand fails only the
+    /// recipients who have a destination for it.
     async fn apply_generations_singly(&self, mut loaded: ByRecipient) -> ByRecipient {
         for entry in loaded.values_mut() {
             let Ok(Some(stored)) = entry else { continue };

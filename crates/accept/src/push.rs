@@ -31,7 +31,7 @@ pub(crate) fn freeze_selection(to: &mut Destinations, slots: &[AddressSlot]) -> 
     }
 }
 
-/// Names the fields that may be why `to` has no device on these channels.
+/// Returns a hint for a missing device, if `to.app` or `to.activity` may have filtered it out.
 pub(crate) fn selection_hint(to: &Destinations, channels: &[ChannelKind]) -> &'static str {
     match (&to.app, &to.activity) {
         _ if !channels.iter().any(|channel| channel.is_push()) => "",

@@ -37,7 +37,8 @@ pub struct HashedMessage {
     pub hash: String,
 }
 
-/// Messages that look alike and wait in one queue. Which group a message is in never changes what it unpacks to.
+/// Messages that look alike and wait in one queue. They share a compression dictionary. The group affects only the size
+/// of a cached message.
 #[derive(Clone, Copy)]
 pub(super) struct RenderGroup {
     id: u64,
@@ -69,11 +70,12 @@ struct Entry {
 #[derive(Default)]
 struct State {
     entries: HashMap<DeliveryId, Entry>,
-    /// By group. A dictionary is somebody's message, so each expiry pass retires it.
+    /// The compression dictionary of each group. It is a real message with personal data, so each expiry pass replaces
+    /// it.
     dictionaries: HashMap<u64, Dictionary>,
-    /// Those that entries may still refer to.
+    /// Replaced dictionaries, which cached messages may still need for decompression.
     retired_dictionaries: Vec<Dictionary>,
-    /// By group, when the entry was added that was last taken since the previous expiry pass.
+    /// For each group that was sent from since the last expiry pass: when its most recently sent message was cached.
     queue_heads: HashMap<u64, MonotonicTime>,
     total_bytes: usize,
 }

@@ -32,7 +32,7 @@ impl Candidate {
         let Some(class) = policy.classes.get(&notification.class) else { return self };
         notification.inherit_message_keys(original.accepted_at);
         let earliest_send_at = original.earliest_send_at.or(notification.send_at);
-        // The original was not due yet either.
+        // The lost notification was not due yet, so the new plan's times are still right.
         if earliest_send_at > Some(notification.created_at) {
             return self;
         }
@@ -45,7 +45,8 @@ impl Candidate {
             }
             // A digest item needs time to wait for another slot.
             delivery.expires_at = planned_expiry;
-            // An open slot would take it out of the hold. The engine adds it to this one after the release.
+            // Joining a digest that is open now would send the item despite the restore's hold. So it gets a slot that
+            // ended at the restore, and the engine adds it after the release.
             if let Some(ends_at) = original.restored_at.filter(|at| delivery.is_on_hold(Some(*at))) {
                 let slot = DigestSlot { group: digest_group_key(notification, delivery), ends_at };
                 delivery.digest_membership = Some(DigestMembership::new(slot));

@@ -26,7 +26,8 @@ pub(super) fn destinations() -> FieldProblem {
     FieldProblem { unreadable: Some(Unreadable::Destinations), ..FieldProblem::new(RECIPIENT, RETRY) }
 }
 
-/// Unlike the other problems, this one concerns one recipient, so the rest of a batch is accepted.
+/// The problem of a recipient whose destinations are encrypted with a missing key. The rest of the batch is still
+/// accepted.
 pub(super) fn destinations_key(key: KeyId) -> FieldProblem {
     FieldProblem { unreadable: Some(Unreadable::DestinationsKey(key)), ..FieldProblem::new(RECIPIENT, MISSING_KEY) }
 }

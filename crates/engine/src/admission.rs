@@ -79,7 +79,7 @@ async fn find_refusal(
         AdmissionVerdict::Call if candidate.may_be_outdated => {
             return Ok(Some(engine.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Retry)));
         }
-        // Its digest is checked instead.
+        // A digest item is never sent itself. The checks below apply to its digest.
         AdmissionVerdict::Call if delivery.pending_digest().is_some() => return Ok(None),
         AdmissionVerdict::Call | AdmissionVerdict::Expire => {}
         _ if is_address_suppressed => {}

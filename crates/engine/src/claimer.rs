@@ -23,7 +23,8 @@ use crate::{IsolatedAttemptGuard, attempt, consent, pauses, provider_lanes};
 /// Number of deliveries claimed at once to reroute them from a provider that is removed or failing. No call is made to
 /// that provider for them.
 const REROUTE_CONCURRENCY: u16 = 64;
-/// For each lane. The claims of one request can start together, and a login code then waits for all of them to be prepared.
+/// Maximum claims for each lane in one store request. They are prepared together, so a larger number would delay a
+/// login code that arrives meanwhile.
 const MAX_CLAIMS_PER_REQUEST: u16 = 32;
 const STORE_RETRY_DELAY: Duration = Duration::from_millis(250);
 

@@ -22,8 +22,8 @@ pub(super) fn key_for(engine: &EngineState, policy: &Policy, candidate: Admissio
         .then(|| Removals::key(&engine.deps.secret, &Owner::from_notification(candidate.notification), recipient))
 }
 
-/// Outside the classes with `unsubscribe`, a deletion stops only what is found by the recipient's id, which would lead
-/// to whoever has that id next.
+/// Whether deleting the recipient stops this delivery. In a class without `unsubscribe`, that is so only if the address
+/// is looked up by the recipient's id, as for an inbox, because another person may get that id.
 fn is_stopped_by_deletion(policy: &Policy, AdmissionInput { delivery, notification, .. }: AdmissionInput<'_>) -> bool {
     delivery.has_waited_unattempted(notification)
         && (delivery.channel == ChannelKind::Inbox
@@ -61,7 +61,7 @@ pub(super) async fn check(
     let is_removed = removals.is_removed_since(&delivery.address_hash, read_at);
     Ok(match address_rule(engine, &policy, candidate) {
         AddressRule::Suppress if is_removed => Some(suppress(ReasonCode::AddressRemoved)),
-        // The profile may now be another person's.
+        // The recipient was deleted, so a profile with that id may be another person's. Do not follow it.
         AddressRule::Follow if removals.is_deleted_since(read_at) => {
             (is_removed || lacks_address(delivery)).then(|| no_address(delivery))
         }

@@ -25,7 +25,8 @@ pub(super) struct ClaimedDelivery<'a> {
     pub token: ClaimToken,
     pub class: &'a Class,
     pub provider: Option<&'a ConfiguredProvider>,
-    /// Whether the attempt is over, and more deliveries are due in its lane. Its result may then wait for theirs.
+    /// Whether the attempt is over and more deliveries are due in its lane. Its result may then wait briefly, to be
+    /// written in one batch with theirs.
     pub is_part_of_backlog: bool,
 }
 

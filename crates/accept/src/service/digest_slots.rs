@@ -118,12 +118,12 @@ impl DigestItem<'_> {
         Some(Owner::from_notification(self.notification).destinations_key(recipient))
     }
 
-    /// Like [`digest_group_key`], but a stored destination keeps its key when its URL is rotated. Its id alone would
-    /// not do: the id's next holder would get the earlier items.
+    /// Like [`digest_group_key`], but a stored destination keeps its key when its URL is rotated. The key is not just
+    /// the destination's id, because a new destination with that id would then get the old one's items.
     fn stable_group_key(&self, destinations: &BTreeMap<Key, DestinationMap>) -> Key {
         let Self { notification, delivery, .. } = self;
         if self.follows_profile {
-            // An item whose request had the address must not follow with it.
+            // This digest follows a changed profile, so it must not include items whose request named the address.
             return group_key_for(notification, delivery, &format!("profile/{}", delivery.address_hash));
         }
         let stored = self.destinations_key().and_then(|key| destinations.get(&key));

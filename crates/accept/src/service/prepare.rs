@@ -98,7 +98,8 @@ impl IntakeService {
         let id = derive_notification_id(context.caller, &arrival.key, business_key);
         let entry_point = if business_key.is_some() { EntryPoint::Unique } else { arrival.via };
         let mut candidate = self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await;
-        // Without the class the id is wrong, even if validation has found the category since.
+        // The id was derived without the category's class, which could not be read. Refuse the request even if
+        // validation could read it, or a retry would get another id.
         if let Some(Err(problem)) = category_class
             && !candidate.problems().contains(&problem)
         {

@@ -38,7 +38,8 @@ pub(super) fn check_content(
         let adapter = &policy.providers.get(provider)?.adapter;
         Some(match adapter.unsupported_content(message, &slot.address) {
             Some(reason) => format!("is not supported by provider {provider}: {reason}"),
-            // The cache may be stale, and no caller could retry.
+            // The cached provider templates may be stale, and a workflow's step or a broadcast's row has no caller who
+            // could retry.
             None if context.is_accepted_work => return None,
             None => {
                 format!("does not fit the template at provider {provider}: {}", adapter.template_mismatch(message)?)

@@ -65,7 +65,8 @@ async fn validate<'a>(
     hashing: Hashing,
 ) -> Result<Submission<'a>, Refusal> {
     let mut tokens = TokenSelection::for_request(node.source());
-    // These leave the type unknown. Assuming an alert would report a missing address instead.
+    // A failed render leaves the push type unknown. Validating again as an alert would hide the failure behind a
+    // missing address.
     let is_render_failure = |problem: &FieldProblem| problem.is_retryable() || problem.missing_variable.is_some();
     loop {
         match (validate_once(node, extra_member, context, hashing, &mut tokens).await, tokens.corrected()) {
@@ -200,7 +201,7 @@ struct RequestValidator<'c, 'n, 'a> {
     capable_routes: Vec<(ChannelKind, Vec<Route>)>,
     is_hidden_in_browsers: bool,
     push_types: BTreeMap<ChannelKind, PushType>,
-    /// Known even if no Apple device gets the push.
+    /// The `apns.push_type` of inline content, which is known even if the recipient has no Apple device.
     inline_push_type: Option<PushType>,
     warnings: Warnings,
 }

@@ -59,7 +59,7 @@ impl Admitted {
             }
         }
         if let Some(membership) = delivery.pending_digest() {
-            // Its digest is sent instead.
+            // A digest item is never sent itself, so put it back into its digest.
             return Err(Box::pin(digests::rejoin_slot(engine, claim, membership.slot)).await);
         }
         Ok(Self { consents, admitted_at, permit })

@@ -45,7 +45,8 @@ impl CallPermit {
         Ok(permit)
     }
 
-    /// Returns at once if it has one. The wait has no limit, because it lasts as long as another call.
+    /// Takes a call slot, unless the attempt already has one. The wait needs no timeout, because the calls that hold
+    /// the slots have one.
     pub async fn wait_for_call_slot(&mut self, &Attempt { engine, claim, provider, .. }: &Attempt<'_>) {
         if self.call_slot.is_none() {
             let limit = SlotLimit::Shared(provider.concurrency);
@@ -77,8 +78,8 @@ async fn wait_for_turn(attempt: &Attempt<'_>, claimed_when: Claimed) -> Result<O
         biased;
         turn = turns.acquire(lane, limit) => Ok(Some(turn)),
         () = async { engine.deps.clock.sleep_until(lease.requested_at + RECHECK_AFTER).await } => {
-            // Calls that hang have no duration yet, so the next page would be as large. If calls have ended
-            // meanwhile, the wait was for a higher priority, and says nothing about the provider.
+            // If no call ended during the wait, the provider hangs. Record the wait as a call's duration, so that the
+            // next page of claims is smaller. Otherwise the slots only went to a higher priority.
             if engine.call_slots.average_duration(&lane.provider) == average_call {
                 engine.call_slots.record_duration(&lane.provider, RECHECK_AFTER);
             }

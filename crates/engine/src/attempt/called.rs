@@ -34,7 +34,7 @@ pub(super) struct Called<'c, 'a> {
     duration: Duration,
 }
 
-/// What a call says something about, which decides where it is recorded.
+/// Whose health a call's outcome shows. That decides which circuits and trackers record it.
 enum Evidence {
     /// Nothing, because Belfry itself stopped the call.
     None(DeliveryEvent),

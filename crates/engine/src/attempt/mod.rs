@@ -6,7 +6,8 @@
 //! | At most once (`RecordThenSend`) | wait for its turn, admit, prepare, **mark as attempted**, check again, call, settle | Never sent again |
 //!
 //! Each stage is a type that holds its slots and reservations until it is dropped: [`Admitted`] (the message may be
-//! sent now), [`Prepared`] (it is rendered and addressed) and [`Called`]. An error is what to do instead of calling.
+//! sent now), [`Prepared`] (it is rendered and addressed) and [`Called`]. A stage that fails returns the event to
+//! settle instead of making the call.
 //!
 //! Hundreds of attempts wait at once, and each future is as large as its largest step. The provider call and rarely
 //! used steps are boxed so that the futures do not evict each other from the CPU caches.
@@ -49,7 +50,8 @@ async fn run(engine: SharedState, Task { claim, claimed_when, consent, lease_gua
 
     let result = match Attempt::new(&engine, &policy, &claim, &class, &lease_guard.lease).await {
         Ok(attempt) => send(&attempt, &mut claimed, claimed_when, consent, &mut permit).await,
-        // It has no provider, but only the admission decision knows whether anyone still wants it.
+        // The delivery expired without a provider. Ask for admission anyway, so that one that was opted out of or
+        // replaced ends for that reason and raises no alert.
         Err(DeliveryEvent::Admitted(AdmissionVerdict::Expire)) => {
             let decision = Box::pin(admission::decide(&engine, (&*claim).into(), &class, &*consent.await)).await;
             let event = decision.map(|event| event.unwrap_or(DeliveryEvent::Released));

@@ -108,7 +108,8 @@ impl Prepared<'_> {
         if destinations::is_outdated(engine, claim, delivery, self.admitted.admitted_at).await {
             return None;
         }
-        // The delivery's own mark is no earlier call, which would tie it to its token.
+        // A delivery that may have been sent keeps its old token. This attempt set the mark itself and has sent
+        // nothing, so look the device up without it.
         let unmarked = Delivery { marked_attempted: false, ..delivery.clone() };
         let device = DeviceLookup { engine, claim, delivery: &unmarked }.resolve().await.ok()?;
         device.is_none_or(|device| *device.address() == self.outgoing.address).then_some(read_at)

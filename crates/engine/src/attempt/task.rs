@@ -74,7 +74,8 @@ pub(super) async fn record_result(
     claimed: ClaimedDelivery<'_>,
     event: DeliveryEvent,
 ) -> Option<Arc<Delivery>> {
-    // Suppress first: once the delivery has ended, nothing would make up for a crash.
+    // Suppress a bounced address before settling. After the settle, a crash would leave no retry that could store the
+    // suppression.
     let mut pending_bounce = suppressions::detect_bounce(engine, &claimed.delivery, &event);
     if let Some(bounce) = pending_bounce {
         pending_bounce = Box::pin(engine.suppress_bounce(&Owner::from_notification(&claim.notification), bounce)).await;
