@@ -133,7 +133,7 @@ async fn validate_once<'a>(
     if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
         let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
         context.add_links(class, category.as_deref(), &mut inputs, &slots);
-        let hashes = validator.render_messages(class, &mut inputs, &slots, is_digest_class, hashing).await;
+        let hashes = validator.render_messages(class, &inputs, &slots, is_digest_class, hashing).await;
         tokens.rendered_type = validator.push_types.get(&ChannelKind::Apns).copied();
         if let Some(hashes) = hashes {
             return validator.finish(Submission {
@@ -305,7 +305,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
     async fn render_messages(
         &mut self,
         class: &Class,
-        frozen: &mut RenderInputs,
+        inputs: &RenderInputs,
         slots: &[AddressSlot],
         is_digest_class: bool,
         hashing: Hashing,
@@ -314,12 +314,9 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         let tenant = &context.request_context.caller.tenant;
         let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
         let renderer = context.content_check;
-        let inputs = &*frozen;
-        let mut has_unread_badge = false;
         let mut unsupported_problem = None::<FieldProblem>;
         let mut message_bytes = 0;
         let mut inspect = |index: usize, message: RenderedContent| {
-            has_unread_badge |= matches!(&message, RenderedContent::Push { settings, .. } if settings.has_unread_badge);
             self.is_hidden_in_browsers |= browsers::is_hidden_in_browser(&slots[index], &message);
             let channel = slots[index].channel;
             self.push_types.extend(rendered_push_type(channel, &message).map(|push_type| (channel, push_type)));
@@ -345,10 +342,6 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
                 result.map(|()| vec![String::new(); slots.len()])
             }
         };
-        if has_unread_badge {
-            // The hashes hold, because such a push is rendered the same in every format.
-            frozen.push_format = PushFormat::V3;
-        }
         match unsupported_problem.map_or(rendered, |problem| Err(vec![problem])) {
             Ok(hashes) => Some(hashes),
             Err(render_problems) => {
