@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::{Document, Vault};
-use belfry_core::observe::counters::{Counters, OMITTED_ANNOTATIONS, Tally, TallyGauges};
+use belfry_core::observe::counters::{Counter, Counters, OMITTED_ANNOTATIONS, Tally, TallyGauges};
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::documents::DocumentKey;
@@ -389,7 +389,7 @@ impl Admin {
         let mut state = lock(&self.heartbeat_state);
         // Unauthenticated requests must neither displace authenticated ones nor trigger an alert.
         if line.status != Some(401) {
-            state.counters.add("refused", 1);
+            state.counters.add(Counter::Plain("refused"), 1);
             state.refused_request_sample = Some(line);
         } else if state.unauthenticated_throttle.should_log((), self.deps.clock.monotonic()) {
             state.refused_request_sample.get_or_insert(line);
@@ -398,6 +398,6 @@ impl Admin {
 
     /// Counts a duplicate request. `sender` is the public name of the API key.
     pub fn record_duplicate(&self, sender: &str) {
-        lock(&self.heartbeat_state).counters.add(&format!("sender/{sender}"), 1);
+        lock(&self.heartbeat_state).counters.add(Counter::Chart("sender", sender), 1);
     }
 }

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use belfry_core::crypto::vault::{Document, Vault};
-use belfry_core::observe::counters::{Counters, WORKFLOW_RUNS, WORKFLOW_TRIGGERS};
+use belfry_core::observe::counters::{Counter, Counters};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
@@ -54,7 +55,7 @@ fn bucket_key(bucket_minutes: i64, index: i64) -> Key {
 
 impl Admin {
     pub(super) async fn add_counters(&self, increments: &Counters) -> Result<()> {
-        for (bucket_minutes, retention_minutes) in RESOLUTIONS.into_iter().filter(|_| !increments.0.is_empty()) {
+        for (bucket_minutes, retention_minutes) in RESOLUTIONS.into_iter().filter(|_| !increments.is_empty()) {
             let index = self.deps.clock.now().0 / MINUTE_MS / bucket_minutes;
             let expires_at = UnixMs(((index + 1) * bucket_minutes + retention_minutes) * MINUTE_MS);
             let add_increments = |bucket: &mut Option<CounterBucket>| {
@@ -103,20 +104,20 @@ impl History {
     /// installation may be new, but covers at least an hour, to even out bursts.
     #[must_use]
     pub fn accept_rates(&self) -> AcceptRates {
-        let bucket_count = self.buckets.iter().skip_while(|bucket| bucket.0.is_empty()).count() as i64;
+        let bucket_count = self.buckets.iter().skip_while(|bucket| bucket.is_empty()).count() as i64;
         let seconds = (bucket_count * self.step_ms).max(60 * MINUTE_MS) as f64 / 1_000.0;
         let mut rates = AcceptRates::default();
-        for (name, count) in self.buckets.iter().flat_map(|bucket| &bucket.0) {
-            let rate = *count as f64 / seconds;
-            if let Some(class) = name.strip_prefix("in/") {
-                *rates.notifications.entry(class.to_owned()).or_insert(0.0) += rate;
-            } else if let Some(provider) = name.strip_prefix("call/").and_then(|rest| rest.strip_suffix("/accepted")) {
-                *rates.sends.entry(provider.to_owned()).or_insert(0.0) += rate;
-            } else if name == WORKFLOW_TRIGGERS {
-                rates.workflow_triggers += rate;
-            } else if name == WORKFLOW_RUNS {
-                rates.workflow_runs += rate;
-            }
+        for (counter, count) in self.buckets.iter().flat_map(Counters::iter) {
+            let rate = match counter {
+                Counter::Accepted { class } => rates.notifications.entry(class.to_owned()).or_default(),
+                Counter::Calls { provider, outcome: OutcomeKind::Accepted } => {
+                    rates.sends.entry(provider.to_owned()).or_default()
+                }
+                Counter::WorkflowTriggers => &mut rates.workflow_triggers,
+                Counter::WorkflowRuns => &mut rates.workflow_runs,
+                _ => continue,
+            };
+            *rate += count as f64 / seconds;
         }
         rates
     }
@@ -131,8 +132,8 @@ mod tests {
     fn accept_rate_with_busy_minutes(busy_minutes: usize) -> f64 {
         let mut buckets = vec![Counters::default(); 24 * 60];
         for bucket in buckets.iter_mut().rev().take(busy_minutes) {
-            bucket.add("in/receipt", 60);
-            bucket.add("end/accepted", 60);
+            bucket.add(Counter::Accepted { class: "receipt" }, 60);
+            bucket.add(Counter::Chart("end", "accepted"), 60);
         }
         let rates = History { from: UnixMs(0), step_ms: MINUTE_MS, buckets }.accept_rates().notifications;
         assert_eq!(rates.len(), 1);
@@ -142,10 +143,10 @@ mod tests {
     #[test]
     fn triggers_runs_and_sends_have_their_own_rates() {
         let mut bucket = Counters::default();
-        bucket.add(WORKFLOW_TRIGGERS, 3_600);
-        bucket.add(WORKFLOW_RUNS, 7_200);
-        bucket.add("call/bell/accepted", 10_800);
-        bucket.add("call/bell/unknown", 1);
+        bucket.add(Counter::WorkflowTriggers, 3_600);
+        bucket.add(Counter::WorkflowRuns, 7_200);
+        bucket.add(Counter::Calls { provider: "bell", outcome: OutcomeKind::Accepted }, 10_800);
+        bucket.add(Counter::Calls { provider: "bell", outcome: OutcomeKind::Unknown }, 1);
         let rates = History { from: UnixMs(0), step_ms: MINUTE_MS, buckets: vec![bucket] }.accept_rates();
         assert_eq!(format!("{:.1} {:.1}", rates.workflow_triggers, rates.workflow_runs), "1.0 2.0");
         assert_eq!(rates.sends, [("bell".to_owned(), 3.0)].into());

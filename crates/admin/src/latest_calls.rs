@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use belfry_core::observe::counters::Counters;
+use belfry_core::observe::counters::{Counter, Counters};
 use belfry_domain::UnixMs;
 use belfry_domain::outcome::OutcomeKind;
 use serde::{Deserialize, Serialize};
@@ -23,14 +23,12 @@ pub(super) struct LatestCalls(BTreeMap<String, ProviderCalls>);
 impl LatestCalls {
     /// Adds the calls of one heartbeat's interval.
     pub fn record(&mut self, counters: &Counters, now: UnixMs) {
-        for (name, count) in &counters.0 {
-            let Some((provider, outcome)) = name.strip_prefix("call/").and_then(|rest| rest.rsplit_once('/')) else {
-                continue;
-            };
+        for (counter, count) in counters.iter() {
+            let Counter::Calls { provider, outcome } = counter else { continue };
             let calls = self.0.entry(provider.to_owned()).or_default();
-            if outcome == OutcomeKind::Accepted.name() {
+            if outcome == OutcomeKind::Accepted {
                 *calls = ProviderCalls { accepted_at: Some(now), ..ProviderCalls::default() };
-            } else if [OutcomeKind::NotAccepted.name(), OutcomeKind::Unknown.name()].contains(&outcome)
+            } else if matches!(outcome, OutcomeKind::NotAccepted | OutcomeKind::Unknown)
                 && calls.accepted_at != Some(now)
             {
                 calls.failed_at = Some(now);
@@ -48,8 +46,11 @@ mod tests {
     fn failures_count_from_the_last_accepted_call() {
         let mut latest = LatestCalls::default();
         let mut record = |at, counts: &[(&str, u64)]| {
-            let counters = counts.iter().map(|(outcome, count)| (format!("call/sms/{outcome}"), *count));
-            latest.record(&Counters(counters.collect()), UnixMs(at));
+            let mut counters = Counters::default();
+            for (outcome, count) in counts {
+                counters.add(Counter::Calls { provider: "sms", outcome: outcome.parse().unwrap() }, *count);
+            }
+            latest.record(&counters, UnixMs(at));
             latest.0["sms"].failures
         };
         assert_eq!(record(1, &[("accepted", 1_000), ("unknown", 1)]), 0);

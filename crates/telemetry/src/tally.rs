@@ -1,6 +1,6 @@
 //! Turns telemetry events into the dashboard's counters and annotations (notes about events such as a reload).
 
-use belfry_core::observe::counters::{OMITTED_ANNOTATIONS, Tally, WORKFLOW_RUNS, WORKFLOW_TRIGGERS};
+use belfry_core::observe::counters::{Counter, OMITTED_ANNOTATIONS, Tally};
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::observe::{PauseEvent, ProviderEvent, TelemetryEvent, WorkflowEvent};
@@ -13,14 +13,7 @@ const MAX_ANNOTATIONS: usize = 32;
 const DUPLICATE_AGE_BUCKETS: [u64; 9] = [1, 10, 60, 600, 3_600, 86_400, 3 * 86_400, 7 * 86_400, 15 * 86_400];
 
 #[derive(Default)]
-pub(super) struct TallyCollector(Mutex<State>);
-
-#[derive(Default)]
-struct State {
-    tally: Tally,
-    /// A buffer that every increment reuses.
-    counter_name: String,
-}
+pub(super) struct TallyCollector(Mutex<Tally>);
 
 impl TallyCollector {
     /// Returns the tally collected so far and resets it, except for the gauges.
@@ -29,50 +22,50 @@ impl TallyCollector {
     }
 
     fn with_tally<T>(&self, update: impl FnOnce(&mut Tally) -> T) -> T {
-        update(&mut self.0.lock().tally)
+        update(&mut self.0.lock())
     }
 
-    fn increment(&self, name_parts: &[&str], amount: u64) {
-        let State { tally, counter_name } = &mut *self.0.lock();
-        counter_name.clear();
-        counter_name.extend(name_parts.iter().flat_map(|part| ["/", part]).skip(1));
-        tally.counters.add(counter_name, amount);
+    fn increment(&self, counter: Counter<'_>, amount: u64) {
+        self.0.lock().counters.add(counter, amount);
     }
 
     pub fn observe(&self, event: &TelemetryEvent) {
         match event {
             TelemetryEvent::IntentAccepted { class, is_test, .. } => {
-                self.increment(&["in", class], 1);
+                self.increment(Counter::Accepted { class }, 1);
                 if *is_test {
-                    self.increment(&["test_in", class], 1);
+                    self.increment(Counter::AcceptedInTest { class }, 1);
                 }
             }
             TelemetryEvent::TemplateUsed { template, state } => {
-                self.increment(&["template", template, state.map_or("asked", |state| state.name())], 1);
+                let state = state.map_or("asked", |state| state.name());
+                self.increment(Counter::TemplateUses { template, state }, 1);
             }
             TelemetryEvent::DuplicateDetected { hop, age, .. } => {
-                self.increment(&["repeat", hop.name()], 1);
+                self.increment(Counter::Chart("repeat", hop.name()), 1);
                 let bucket = DUPLICATE_AGE_BUCKETS.iter().find(|bound| age.as_secs() < **bound);
-                self.increment(&["age", &bucket.map_or("more".into(), u64::to_string)], 1);
+                self.increment(Counter::Chart("age", &bucket.map_or("more".into(), u64::to_string)), 1);
             }
             TelemetryEvent::Workflow(WorkflowEvent::Triggered { result: "accepted", .. }) => {
-                self.increment(&[WORKFLOW_TRIGGERS], 1);
+                self.increment(Counter::WorkflowTriggers, 1);
             }
-            TelemetryEvent::Workflow(WorkflowEvent::RunStarted) => self.increment(&[WORKFLOW_RUNS], 1),
-            TelemetryEvent::FingerprintMismatch { hop, .. } => self.increment(&["mismatch", hop.name()], 1),
+            TelemetryEvent::Workflow(WorkflowEvent::RunStarted) => self.increment(Counter::WorkflowRuns, 1),
+            TelemetryEvent::FingerprintMismatch { hop, .. } => {
+                self.increment(Counter::Chart("mismatch", hop.name()), 1)
+            }
             TelemetryEvent::Transitioned {
                 provider,
                 telemetry: StepTelemetry::Attempted { outcome, duration, .. },
                 ..
             } => {
-                self.increment(&["call", provider, outcome.name()], 1);
-                self.increment(&["ms", provider], duration.as_millis().try_into().unwrap_or(0));
+                self.increment(Counter::Calls { provider, outcome: *outcome }, 1);
+                self.increment(Counter::Chart("ms", provider), duration.as_millis().try_into().unwrap_or(0));
             }
             TelemetryEvent::Transitioned { telemetry: StepTelemetry::Ended { state, .. }, .. } => {
-                self.increment(&["end", state.name()], 1)
+                self.increment(Counter::Chart("end", state.name()), 1)
             }
             TelemetryEvent::Flow(FlowSide::Source, name, FlowEvent::Events { outcome: event_outcome, count }) => {
-                self.increment(&["event", name, event_outcome], *count as u64)
+                self.increment(Counter::Chart("event", &format!("{name}/{event_outcome}")), *count as u64)
             }
             TelemetryEvent::Provider { provider, event: ProviderEvent::Certificate(expiry) } => {
                 self.with_tally(|tally| tally.gauges.certificate_expiries.insert(provider.clone(), expiry.expires_at));
@@ -88,15 +81,16 @@ impl TallyCollector {
             TelemetryEvent::Store(StoreHealthEvent::ClockSkew { skew_ms }) => {
                 self.with_tally(|tally| tally.gauges.skew_ms = *skew_ms)
             }
-            other_event => to_annotation(other_event).into_iter().for_each(|annotation| {
-                self.with_tally(|tally| {
-                    if tally.annotations.len() <= MAX_ANNOTATIONS && !tally.annotations.contains(&annotation) {
-                        let (kind, text) = OMITTED_ANNOTATIONS;
-                        let is_full = tally.annotations.len() == MAX_ANNOTATIONS;
-                        tally.annotations.push(if is_full { (kind, text.to_owned()) } else { annotation });
-                    }
-                })
-            }),
+            other_event => to_annotation(other_event).into_iter().for_each(|annotation| self.annotate(annotation)),
+        }
+    }
+
+    fn annotate(&self, annotation: (&'static str, String)) {
+        let annotations = &mut self.0.lock().annotations;
+        if annotations.len() <= MAX_ANNOTATIONS && !annotations.contains(&annotation) {
+            let (kind, text) = OMITTED_ANNOTATIONS;
+            let is_full = annotations.len() == MAX_ANNOTATIONS;
+            annotations.push(if is_full { (kind, text.to_owned()) } else { annotation });
         }
     }
 }
@@ -152,7 +146,7 @@ mod tests {
         for event in [triggered("accepted"), triggered("duplicate"), started.clone(), started] {
             collector.observe(&TelemetryEvent::Workflow(event));
         }
-        let counters = collector.take().counters.0;
-        assert_eq!((counters[WORKFLOW_TRIGGERS], counters[WORKFLOW_RUNS]), (1, 2));
+        let counters = collector.take().counters;
+        assert_eq!((counters.get(Counter::WorkflowTriggers), counters.get(Counter::WorkflowRuns)), (1, 2));
     }
 }

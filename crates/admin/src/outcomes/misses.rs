@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::observe::counters::{Counters, ROUTE_PREFIX};
+use belfry_core::observe::counters::{Counter, Counters};
 use belfry_core::observe::misses::{MissCounts, MissGroup};
 use belfry_core::observe::outcomes::Outcomes;
 use belfry_core::ports::deliveries::Owner;
@@ -53,16 +53,13 @@ impl Admin {
     }
 
     fn check_route_rates(&self, minutes: &[MissCounts]) {
-        let mut totals = BTreeMap::<&str, u64>::new();
-        for (name, count) in minutes.iter().flat_map(|counts| &counts.tried.0) {
-            if let Some(name) = name.strip_prefix(ROUTE_PREFIX) {
-                *totals.entry(name).or_default() += count;
-            }
+        let mut totals = BTreeMap::<Counter<'_>, u64>::new();
+        for (counter, count) in minutes.iter().flat_map(|counts| counts.tried.iter()) {
+            *totals.entry(counter).or_default() += count;
         }
-        for (name, &missed_count) in &totals {
-            if let Some((route, cause)) = name.rsplit_once('/')
-                && let Ok(cause) = cause.parse()
-                && let Some(&total_count) = totals.get(route)
+        for (&counter, &missed_count) in &totals {
+            if let Counter::RouteMisses { route, cause } = counter
+                && let Some(&total_count) = totals.get(&Counter::RouteEvents { route })
                 && is_high_miss_rate(missed_count, total_count)
             {
                 let route = Some(route.to_owned());
@@ -76,18 +73,20 @@ impl Admin {
         let mut tried_count = 0;
         for counts in minutes {
             misses.add_all(&counts.address_misses);
-            tried_count += self.sum_required_classes(&counts.tried, "");
+            tried_count += self.sum_required_classes(&counts.tried, |class| Counter::Plain(class));
         }
-        if !misses.0.values().any(|missed_count| is_high_miss_rate(*missed_count, tried_count)) {
+        if !misses.iter().any(|(_, missed_count)| is_high_miss_rate(missed_count, tried_count)) {
             return Ok(());
         }
         // A suppression shows at accept, while the other messages may wait for hours, so those count too.
         let live_accepts = |counters: &Counters| {
-            self.sum_required_classes(counters, "in/").saturating_sub(self.sum_required_classes(counters, "test_in/"))
+            let in_test = self.sum_required_classes(counters, |class| Counter::AcceptedInTest { class });
+            self.sum_required_classes(counters, |class| Counter::Accepted { class }).saturating_sub(in_test)
         };
         let total_count = tried_count.max(self.history(MINUTES.steps).await?.buckets.iter().map(live_accepts).sum());
-        for (cause, missed_count) in misses.0 {
-            if let Ok(cause) = cause.parse()
+        for (counter, missed_count) in misses.iter() {
+            if let Counter::Plain(cause) = counter
+                && let Ok(cause) = cause.parse()
                 && is_high_miss_rate(missed_count, total_count)
             {
                 let event = TelemetryEvent::HighMissRate { cause, route: None, missed_count, total_count };
@@ -97,14 +96,14 @@ impl Admin {
         Ok(())
     }
 
-    /// Adds up the counters whose name is `prefix` followed by a required class.
-    fn sum_required_classes(&self, counters: &Counters, prefix: &str) -> u64 {
-        let is_required = |class: &str| self.deps.node_services.is_required_class(class);
-        counters
-            .0
-            .iter()
-            .filter(|(name, _)| name.strip_prefix(prefix).is_some_and(is_required))
-            .map(|(_, count)| count)
-            .sum()
+    /// Adds up the counters that `counter_of` gives for the required classes.
+    fn sum_required_classes(&self, counters: &Counters, counter_of: fn(&str) -> Counter<'_>) -> u64 {
+        let is_wanted = |(counter, _): &(Counter<'_>, u64)| match *counter {
+            Counter::Plain(class) | Counter::Accepted { class } | Counter::AcceptedInTest { class } => {
+                *counter == counter_of(class) && self.deps.node_services.is_required_class(class)
+            }
+            _ => false,
+        };
+        counters.iter().filter(is_wanted).map(|(_, count)| count).sum()
     }
 }

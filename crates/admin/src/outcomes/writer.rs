@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::counters::ROUTE_PREFIX;
+use belfry_core::observe::counters::Counter;
 use belfry_core::observe::funnels::Funnels;
 use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::{MAX_UNATTRIBUTED, MinuteCounts, OutcomeTally, Progress, Unattributed};
@@ -64,12 +64,12 @@ impl OutcomeWriter {
 
     /// Adds the counts of messages that were sent at `at`.
     pub fn add(&mut self, owner: &Owner, at: UnixMs, counts: &MinuteCounts, now: UnixMs) {
-        if !counts.outcomes.misses.address_misses.0.is_empty() {
+        if !counts.outcomes.misses.address_misses.is_empty() {
             self.rate_check_at.get_or_insert(now.plus(RATE_CHECK_DELAY));
         }
         // Only the last hour's rates need the routes, so the buckets that are kept for longer do not store them.
         let mut without_routes = counts.outcomes.clone();
-        without_routes.misses.tried.0.retain(|name, _| !name.starts_with(ROUTE_PREFIX));
+        without_routes.misses.tried.retain(|counter| matches!(counter, Counter::Plain(_)));
         for (range, outcomes) in [(MINUTES, &counts.outcomes), (HOURS, &without_routes), (DAYS, &without_routes)] {
             let index = at.0 / range.step_ms;
             let expires_at = range.expiry(index);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use belfry_admin::Admin;
 use belfry_core::observe::NoopTelemetry;
-use belfry_core::observe::counters::Counters;
+use belfry_core::observe::counters::{Counter, Counters};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::digests::JoinSlotRequest;
 use belfry_core::system::{SystemClock, SystemTasks};
@@ -67,6 +67,6 @@ async fn open_digest_list_is_flagged_as_a_sample_when_it_may_be_incomplete() {
 #[test]
 fn amounts_beyond_the_counter_limit_are_counted_as_overflow() {
     let mut counters = Counters::default();
-    (0..2_010).for_each(|n| counters.add(&format!("sender/{n}"), 2));
-    assert_eq!((counters.0["overflow"], counters.0.values().sum::<u64>()), (20, 4_020));
+    (0..2_010).for_each(|n| counters.add(Counter::Chart("sender", &n.to_string()), 2));
+    assert_eq!((counters.get(Counters::OVERFLOW), counters.iter().map(|(_, count)| count).sum::<u64>()), (20, 4_020));
 }

@@ -123,8 +123,7 @@ pub struct MissCounts {
     pub address_misses: Counters,
     /// By class, the messages that were sent or are among `address_misses`.
     ///
-    /// A minute's bucket also counts each route's events here, as `route/NAME`, and those rejected for their address, as
-    /// `route/NAME/CAUSE`. Version 0.6 keeps these names and ignores them, whereas it would drop a new field. A route's
+    /// A minute's bucket also counts each route's events here, and those that were rejected for their address. A route's
     /// total is added first, so the limit on counters never leaves its misses without their total.
     pub tried: Counters,
 }

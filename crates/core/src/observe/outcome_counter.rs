@@ -9,7 +9,7 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, DeliveryId, Notification, NotificationId, Transition, UnixMs};
 use parking_lot::{Mutex, MutexGuard};
 
-use super::counters::ROUTE_PREFIX;
+use super::counters::Counter;
 use super::funnels::{Funnel, Funnels, Source};
 use super::misses::{Miss, MissGroup};
 use super::outcomes::{OUTCOMES, OutcomeCounts, Outcomes};
@@ -82,7 +82,7 @@ impl OutcomeTally {
                     outcomes.templates.update(source.template, add_stages);
                 }
                 if stages.contains(Stage::Sent) {
-                    outcomes.misses.tried.add(&delivery.class, 1);
+                    outcomes.misses.tried.add(Counter::Plain(&delivery.class), 1);
                 }
                 let funnel = Funnel::new(stages, delivery.channel);
                 if funnel != Funnel::default() {
@@ -119,12 +119,12 @@ impl OutcomeCounter {
         minutes.entry(start_of_minute(now)).or_default().outcomes.misses.add_group(&MissGroup::new(miss, now));
         if miss.is_live() && miss.cause.alert_rule() == AlertRule::AtHighRate {
             let counts = &mut minutes.entry(start_of_minute(miss.sent_at.unwrap_or(now))).or_default().outcomes.misses;
-            counts.address_misses.add(miss.cause.name(), miss.count);
+            counts.address_misses.add(Counter::Plain(miss.cause.name()), miss.count);
             if miss.sent_at.is_none() {
-                counts.tried.add(&miss.class, miss.count);
+                counts.tried.add(Counter::Plain(&miss.class), miss.count);
             }
             if let Some(route) = &miss.route {
-                counts.tried.add(&format!("{ROUTE_PREFIX}{route}/{}", miss.cause), miss.count);
+                counts.tried.add(Counter::RouteMisses { route, cause: miss.cause }, miss.count);
             }
         }
     }
@@ -137,9 +137,9 @@ impl OutcomeCounter {
         let mut tally = self.lock();
         let minutes = tally.counts.entry(owner.tenant.clone()).or_default().entry(owner.environment.clone());
         let tried = &mut minutes.or_default().entry(start_of_minute(now)).or_default().outcomes.misses.tried;
-        tried.add(&format!("{ROUTE_PREFIX}{route}"), 1);
+        tried.add(Counter::RouteEvents { route }, 1);
         if let Some(cause) = cause.filter(|cause| cause.alert_rule() == AlertRule::AtHighRate) {
-            tried.add(&format!("{ROUTE_PREFIX}{route}/{cause}"), 1);
+            tried.add(Counter::RouteMisses { route, cause }, 1);
         }
     }
 

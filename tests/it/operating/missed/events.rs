@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use belfry_core::observe::counters::Counter;
 use belfry_core::observe::incidents::IncidentKind;
 use belfry_core::observe::outcome_counter::OutcomeCounter;
 use belfry_core::ports::deliveries::Owner;
@@ -168,7 +169,7 @@ fn slow_a_route_that_loses_its_addresses_alerts_among_many_other_messages() {
     wait_for_events(&site, "accepted", 80);
     wait_for_count("the accepts are stored", TIMEOUT, 80, || {
         let history = site.server.runtime.block_on(site.server.app().admin.history(60)).unwrap();
-        history.buckets.iter().filter_map(|bucket| bucket.0.get("in/receipt")).sum::<u64>()
+        history.buckets.iter().map(|bucket| bucket.get(Counter::Accepted { class: "receipt" })).sum::<u64>()
     });
     // A few in a busy route, too few in a quiet one, and any number in an optional one are normal.
     events("shipped", 5, json!({}));
@@ -211,10 +212,13 @@ fn the_counters_of_routes_are_bounded_and_no_miss_is_kept_without_its_total() {
         counter.add_route_event(&owner, &format!("r{number}"), Some(MissCause::NoAddress), UnixMs(0));
     }
     let mut counters = counter.take(0).counts["default"]["live"][&UnixMs(0)].outcomes.misses.tried.clone();
-    counters.add("receipt", 1);
-    let routes = Vec::from_iter(counters.0.keys().filter_map(|name| name.strip_suffix("/no_address")));
-    assert_eq!(routes.len(), 150);
-    assert!(routes.iter().chain(&["receipt"]).all(|name| counters.0.contains_key(*name)));
+    counters.add(Counter::Plain("receipt"), 1);
+    let totals = Vec::from_iter(counters.iter().filter_map(|(counter, _)| match counter {
+        Counter::RouteMisses { route, .. } => Some(counters.get(Counter::RouteEvents { route })),
+        _ => None,
+    }));
+    assert_eq!(totals, [1; 150]);
+    assert_eq!(counters.get(Counter::Plain("receipt")), 1);
 }
 
 #[test]

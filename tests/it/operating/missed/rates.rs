@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::observe::TelemetrySink as _;
+use belfry_core::observe::counters::Counter;
 use belfry_core::observe::misses::Miss;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::Owner;
@@ -74,7 +75,7 @@ fn suppressions_among_messages_that_still_wait_raise_no_alert() {
     }
     wait_for_count("the accepts are stored", TIMEOUT, 35, || {
         let history = site.server.runtime.block_on(site.server.app().admin.history(60)).unwrap();
-        history.buckets.iter().filter_map(|bucket| bucket.0.get("in/receipt")).sum::<u64>()
+        history.buckets.iter().map(|bucket| bucket.get(Counter::Accepted { class: "receipt" })).sum::<u64>()
     });
     assert_eq!(incidents_after_check(&site.server), [""; 0]);
     site.expect_reported("5 suppressed", "");
