@@ -19,6 +19,7 @@ use belfry_accept::templates::find_template_name;
 use belfry_accept::{Candidate, Intake};
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
+use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::timeout::with_timeout;
@@ -35,12 +36,13 @@ use belfry_request::json;
 use belfry_request::json::Node;
 use belfry_request::warnings::WarningCode;
 
-use self::request::CodeRequest;
 pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, binding_text, scope_part};
+use self::request::{CodeRequest, CodeVariables};
 use self::validity::CodeValidity;
 use crate::deliveries::DeliveryService;
 
 const CODE_CLASS: &str = "code";
+const DEFAULT_TEMPLATE: &str = "login_code";
 /// Maximum time a code check spends cancelling notifications whose code is no longer valid.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
 const OTHER_DATA_WARNING: &str = "This request has other `data` than the previous one, but sends the same code, which \
@@ -63,6 +65,13 @@ impl From<StoreError> for SendCodeError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }
+}
+
+/// A code is valid no longer than its message may wait.
+fn code_rules(policy: &Policy) -> CodeRules {
+    let rules = policy.login_code_rules;
+    let expiry = policy.classes.get(CODE_CLASS).map_or(rules.validity, |class| class.expiry);
+    CodeRules { validity: rules.validity.min(expiry), ..rules }
 }
 
 fn validation_error(errors: Vec<FieldProblem>) -> SendCodeError {
@@ -113,24 +122,26 @@ impl OtpService {
         }
         let recipients = self.loader.load_stored_recipients(caller, [request.scope.recipient.clone()].into()).await?;
         let brands = &self.loader.load_brands(caller, find_brand_id(node.source()).into_iter().collect()).await?;
-        let template_name = find_template_name(node.source()).unwrap_or_else(|| "login_code".to_owned());
+        let template_name = find_template_name(node.source()).unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned());
         let templates = &self.loader.load_templates(&caller.owner(), [template_name].into()).await?;
         let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
         let fallback = request.fallback_escalation(&policy);
         let request_context = RequestContext { caller, recipients: &recipients, brands, templates };
         let context = self.intake.validation_context(&policy, request_context, now);
         let context = ValidationContext { escalation: fallback.as_ref(), ..context };
-        // Validate before anything is counted, so that a rejected request uses up no limit.
-        let trial_submission = parse_notification(
-            &request.notification_json(policy.login_code_rules.digits.into(), &format_time_of_day(now, None)),
-            context,
-        )
-        .await?;
-        let (code, resent_id) = self.issue_code(caller, id, &request, &trial_submission, now).await?;
-
-        let valid_until = format_time_of_day(code.expires_at, trial_submission.inputs.time_zone.as_deref());
-        let mut submission =
-            parse_notification(&request.notification_json(code.digits.len(), &valid_until), context).await?;
+        // Validate before anything is counted, so that a rejected request uses up no limit. The code is usually new, so
+        // assume that. Only a code that is sent again has another expiry, and needs a second validation.
+        let rules = code_rules(&policy);
+        let time_zone = request.time_zone().or_else(|| recipients.recipient_time_zone(&request.scope.recipient));
+        let valid_until = format_time_of_day(now.plus(rules.validity), time_zone);
+        let assumed = CodeVariables { digit_count: rules.digits.into(), valid_until };
+        let mut submission = validate_notification(&request, &assumed, context).await?;
+        let (code, resent_id) = self.issue_code(caller, id, &request, &submission, now).await?;
+        let valid_until = format_time_of_day(code.expires_at, submission.inputs.time_zone.as_deref());
+        let actual = CodeVariables { digit_count: code.digits.len(), valid_until };
+        if actual != assumed {
+            submission = validate_notification(&request, &actual, context).await?;
+        }
         let digest_class_error =
             || validation_error(vec![FieldProblem::new("", "cannot be sent: classes.code is a digest class")]);
         submission.inputs = submission.inputs.without_code().ok_or_else(digest_class_error)?;
@@ -165,8 +176,7 @@ impl OtpService {
         submission: &Submission<'_>,
         now: UnixMs,
     ) -> Result<(LoginCode, Option<NotificationId>), SendCodeError> {
-        let rules = (self.platform.policy)().login_code_rules;
-        let rules = CodeRules { validity: rules.validity.min(submission.class.expiry), ..rules };
+        let rules = code_rules(&(self.platform.policy)());
         let (document_key, address_hashes) =
             (request.scope.document_key(caller), self.verifiable_address_hashes(submission));
         let validity = CodeValidity::load(&self.platform, caller, &request.scope).await?;
@@ -341,13 +351,15 @@ impl OtpService {
     }
 }
 
-async fn parse_notification<'a>(
-    request_json: &str,
+async fn validate_notification<'a>(
+    request: &CodeRequest,
+    variables: &CodeVariables,
     context: ValidationContext<'a>,
 ) -> Result<Submission<'a>, SendCodeError> {
     let invalid_request_error = |detail| validation_error(vec![FieldProblem::new("", detail)]);
-    let node = json::parse(request_json.as_bytes())
-        .map_err(|_| invalid_request_error("cannot be converted to a notification"))?;
+    let text = request.notification_json(variables).unwrap_or_default();
+    let node =
+        json::parse(text.as_bytes()).map_err(|_| invalid_request_error("cannot be converted to a notification"))?;
     let parsed = context.validate(&node).await.map_err(SendCodeError::Refused)?;
     if parsed.slots.iter().any(|slot| slot.channel == ChannelKind::Inbox) {
         return Err(invalid_request_error(

@@ -14,9 +14,10 @@ use belfry_request::rules::{Reader, Rule};
 use belfry_request::schema::Kind;
 use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_request::{closed_sets, rules};
-use serde_json::Value as Json;
+use serde::{Serialize, Serializer};
+use serde_json::value::{RawValue, to_raw_value};
 
-use super::CODE_CLASS;
+use super::{CODE_CLASS, DEFAULT_TEMPLATE};
 
 /// Template variables that Belfry supplies and callers must not set.
 const RESERVED_VARIABLES: [&str; 2] = ["code", "valid_until"];
@@ -41,7 +42,7 @@ request! {
         /// What the code approves, such as a payment's id, amount and payee. The code is valid only in a check with the
         /// same text, and another text gets another code. Only a keyed hash is stored, and the template does not receive it.
         pub binding: Option<String> = binding_text(),
-        pub to: Option<String> = custom(Kind::of::<CodeAddresses>(), read_addresses),
+        pub to: Option<Members> = custom(Kind::of::<CodeAddresses>(), read_addresses),
         /// Channels to try in order; each is used only if the earlier ones failed. Defaults to the channels of the class
         /// `code`, starting with those that have an address in `to`. To verify an address, name only its channel.
         pub channels: Vec<Vec<ChannelKind>> =
@@ -91,8 +92,49 @@ pub(super) struct CodeRequest {
     channels: Vec<Vec<ChannelKind>>,
     /// The channels that have an address in `to`. The others use the stored recipient's.
     addressed_channels: Vec<ChannelKind>,
-    /// The notification's JSON text before and after the [`RESERVED_VARIABLES`] members.
-    json_around_code: (String, String),
+    /// The members of `to`, with the recipient's id.
+    to: Members,
+    /// The caller's template data, with the purpose.
+    data: Members,
+    /// The members that the notification takes over as they are.
+    forwarded: Members,
+}
+
+/// The members of a JSON object, in order, with their values as the caller wrote them.
+#[derive(Clone, Default)]
+pub struct Members(Vec<(String, Box<RawValue>)>);
+
+impl Members {
+    fn new<'a>(members: impl Iterator<Item = (impl Into<String>, RawJson<'a>)>) -> Self {
+        let to_member = |(name, value): (_, RawJson<'_>)| {
+            Some((Into::into(name), RawValue::from_string(value.as_str().into()).ok()?))
+        };
+        Self(members.filter_map(to_member).collect())
+    }
+
+    fn get(&self, name: &str) -> Option<&RawValue> {
+        self.0.iter().find(|(member, _)| member == name).map(|(_, value)| &**value)
+    }
+
+    /// Appends a member, unless there is one with this name.
+    fn add_default(&mut self, name: &str, value: &impl Serialize) {
+        if self.get(name).is_none() {
+            self.0.extend(to_raw_value(value).map(|value| (name.to_owned(), value)));
+        }
+    }
+}
+
+impl Serialize for Members {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
+    }
+}
+
+/// The [`RESERVED_VARIABLES`]. The code is all zeros, because the real one is added only when the message is sent.
+#[derive(PartialEq, Eq)]
+pub(super) struct CodeVariables {
+    pub digit_count: usize,
+    pub valid_until: String,
 }
 
 impl CodeRequest {
@@ -109,30 +151,36 @@ impl CodeRequest {
             problems.add(format!("/data/{name}"), "must be omitted: Belfry generates this value");
         }
         let scope = CodeScope { recipient: recipient?, purpose: purpose? };
-        let template = template.map_or("\"login_code\"", RawJson::as_str);
-        let forwarded_members = [("reference", reference), ("brand", brand)].into_iter();
-        let forwarded_members = serialize_members(forwarded_members.filter_map(|(name, value)| Some((name, value?))));
-        let data_has_purpose = data_has("purpose");
-        let to = to.unwrap_or_default();
-        let mut data = serialize_members(data_members());
-        // The purpose goes into the metadata because support staff need it to look up the verification attempts and any
-        // lockout.
-        let [recipient, purpose] = [&scope.recipient, &scope.purpose].map(|text| Json::from(text.as_str()));
+        let forwarded = [("template", template), ("reference", reference), ("brand", brand)].into_iter();
+        let mut forwarded = Members::new(forwarded.filter_map(|(name, value)| Some((name, value?))));
+        forwarded.add_default("template", &DEFAULT_TEMPLATE);
+        forwarded.add_default("class", &CODE_CLASS);
+        // Support staff need the purpose to look up the verification attempts and any lockout.
+        forwarded.add_default("metadata", &serde_json::json!({"purpose": scope.purpose}));
+        let mut to = to.unwrap_or_default();
+        to.add_default("recipient", &scope.recipient);
         // Unlike the code, `purpose` is not a reserved variable: callers may already pass their own to their templates.
-        if !data_has_purpose {
-            data += &format!(r#","purpose":{purpose}"#);
-        }
-        let json_before_code = format!(
-            r#"{{"class":"{CODE_CLASS}","template":{template}{forwarded_members},"metadata":{{"purpose":{purpose}}},"to":{{"recipient":{recipient}{to}}},"data":{{"#
-        );
+        let mut data = Members::new(data_members());
+        data.add_default("purpose", &scope.purpose);
         let addressed_channels = node.member("to").map(addressed_channels).unwrap_or_default();
-        Some(Self { scope, binding, channels, addressed_channels, json_around_code: (json_before_code, data + "}}") })
+        Some(Self { scope, binding, channels, addressed_channels, to, data, forwarded })
     }
 
-    /// Returns the notification request as JSON, with zeros in place of the code.
-    pub fn notification_json(&self, digit_count: usize, valid_until: &str) -> String {
-        let ((before, after), zeros) = (&self.json_around_code, "0".repeat(digit_count));
-        format!(r#"{before}"code":"{zeros}","valid_until":"{valid_until}"{after}"#)
+    /// Returns the request's own `to.time_zone`.
+    pub fn time_zone(&self) -> Option<&str> {
+        serde_json::from_str(self.to.get("time_zone")?.get()).ok()
+    }
+
+    /// Returns the request for the code's notification, which is then validated like a caller's.
+    pub fn notification_json(&self, variables: &CodeVariables) -> serde_json::Result<String> {
+        let mut data = Members::default();
+        data.add_default("code", &"0".repeat(variables.digit_count));
+        data.add_default("valid_until", &variables.valid_until);
+        data.0.extend_from_slice(&self.data.0);
+        let mut notification = self.forwarded.clone();
+        notification.add_default("to", &self.to);
+        notification.add_default("data", &data);
+        serde_json::to_string(&notification)
     }
 
     /// Builds the escalation that tries one channel after another: the request's channels in their order, else the
@@ -199,15 +247,10 @@ fn addressed_channels(to: &Node<'_>) -> Vec<ChannelKind> {
     ChannelKind::ALL.iter().copied().filter(has_address).collect()
 }
 
-/// Serializes each member with a leading comma, keeping the value as the caller wrote it.
-fn serialize_members<'a>(members: impl Iterator<Item = (impl Into<Json>, RawJson<'a>)>) -> String {
-    members.map(|(name, value)| format!(",{}:{}", name.into(), value.as_str())).collect()
-}
-
-/// Serializes the members of `to`. Their values are validated as part of the code's notification.
-fn read_addresses(node: &Node<'_>, problems: &mut Problems) -> Option<String> {
+/// Reads the members of `to`. Their values are validated as part of the code's notification.
+fn read_addresses(node: &Node<'_>, problems: &mut Problems) -> Option<Members> {
     check_fields(node, CodeAddresses::field_names(), problems)?;
-    Some(serialize_members(members(node).map(|(name, value)| (name, value.source()))))
+    Some(Members::new(members(node).map(|(name, value)| (name, value.source()))))
 }
 
 fn invalid_stage() -> String {
