@@ -1,9 +1,10 @@
-//! Connections that are closed after the server has run a call but before its reply arrives.
+//! Connections that are closed after the server has run a call but before its reply arrives. The runtime's
+//! clock stands still, so that a stalled process sees no timeout, and no periodic call takes a dropped reply.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::Duration;
 
@@ -27,6 +28,8 @@ struct ReplyDroppingProxy {
     drop_next_reply: Arc<AtomicBool>,
     /// Number of replies to let through, and number of replies to drop after that.
     drop_plan: Arc<Mutex<(usize, usize)>>,
+    /// Ends the blocking task that keeps Tokio from advancing a paused clock while it waits for the server.
+    _clock_stopper: mpsc::Sender<()>,
 }
 
 impl ReplyDroppingProxy {
@@ -50,7 +53,9 @@ impl ReplyDroppingProxy {
                 });
             }
         });
-        Self { address, drop_next_reply, drop_plan }
+        let (clock_stopper, stopped) = mpsc::channel();
+        tokio::task::spawn_blocking(move || stopped.recv());
+        Self { address, drop_next_reply, drop_plan, _clock_stopper: clock_stopper }
     }
 
     fn drop_replies_after(&self, pass_count: usize, drop_count: usize) {
@@ -108,7 +113,7 @@ fn store_behind_proxy(server: &RedisServer) -> (Harness, Arc<RedisStore>, ReplyD
 }
 
 /// If the claims were lost, their deliveries would wait for lease expiry and then be sent as possible duplicates.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn claims_are_still_returned_when_their_reply_is_lost() {
     let server = RedisServer::start_default();
     let (harness, _, proxy) = store_behind_proxy(&server);
@@ -124,7 +129,7 @@ async fn claims_are_still_returned_when_their_reply_is_lost() {
 }
 
 /// The store's own retry must not make a caller's only request look like a duplicate.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_accept_whose_reply_is_lost_is_not_a_duplicate_of_itself() {
     let server = RedisServer::start_default();
     let (harness, _, proxy) = store_behind_proxy(&server);
@@ -145,7 +150,7 @@ async fn an_accept_whose_reply_is_lost_is_not_a_duplicate_of_itself() {
 }
 
 /// If the claim were lost, the delivery would be neither queued nor sent until its lease expired.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_claim_made_at_accept_is_still_returned_when_its_reply_is_lost() {
     let server = RedisServer::start_default();
     let (harness, _, proxy) = store_behind_proxy(&server);
@@ -158,7 +163,7 @@ async fn a_claim_made_at_accept_is_still_returned_when_its_reply_is_lost() {
 }
 
 /// If the retry reserved again, one call would hold two reservations, one of which is never released.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_cap_reservation_whose_reply_is_lost_is_made_once() {
     let server = RedisServer::start_default();
     let (harness, _, proxy) = store_behind_proxy(&server);
@@ -189,7 +194,7 @@ async fn a_cap_reservation_whose_reply_is_lost_is_made_once() {
     assert_eq!(harness.store.reserve_caps(reserve_request(b"three")).await.unwrap(), [ReserveResult::Reserved]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_outbox_message_whose_reply_is_lost_is_stored_once() {
     let server = RedisServer::start_default();
     let (_, store, proxy) = store_behind_proxy(&server);
@@ -250,7 +255,7 @@ async fn register_with_lost_replies(drop_count: usize) -> Vec<bool> {
     failed_per_run
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_registration_succeeds_whichever_reply_is_lost() {
     let failed_per_run = register_with_lost_replies(1).await;
     assert!(
@@ -260,10 +265,9 @@ async fn a_registration_succeeds_whichever_reply_is_lost() {
     assert!(failed_per_run.iter().all(|has_failed| !has_failed));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_interrupted_registration_is_completed_by_repeating_it() {
     let failed_per_run = register_with_lost_replies(usize::MAX).await;
-    // Replies to the client's own periodic calls are dropped too, and those drops do not fail the registration.
     assert!(
         failed_per_run.iter().filter(|has_failed| **has_failed).count() >= REGISTRATION_STEPS,
         "{failed_per_run:?}"
