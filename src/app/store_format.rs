@@ -43,7 +43,7 @@ impl Stores {
         }
     }
 
-    /// The inner error is the name of a running node that could not read the raised store.
+    /// The inner error describes a running node that could not read the raised store.
     async fn try_init_format(
         &self,
         config: &Config,
@@ -65,6 +65,14 @@ impl Stores {
             listener.telemetry().record(&TelemetryEvent::FormatRaised(StoreFormat::OLDEST_WRITTEN));
         }
         Ok(Ok(found))
+    }
+
+    /// Describes a running node that cannot read `format`, if there is one.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn find_older_node(&self, config: &Config, format: StoreFormat) -> Result<Option<String>, StoreError> {
+        find_older_node(&*open_vault(config, self).await?, format, self.clock.now()).await
     }
 
     /// Gives the store the current format, or returns what blocks that.

@@ -46,8 +46,9 @@ pub fn run(context: &ServerContext) -> anyhow::Result<Exit> {
 }
 
 /// This command does not open the store, so the notice is for any store that may exist.
-fn upgrade_notice(config: &Config) -> Option<&'static str> {
-    (config.store.kind == StoreKind::Redis || config.store.sqlite.path.exists()).then_some(RAISE_NOTICE)
+fn upgrade_notice(config: &Config) -> Option<String> {
+    let may_have_store = config.store.kind == StoreKind::Redis || config.store.sqlite.path.exists();
+    may_have_store.then(|| format!("`belfry doctor` shows whether this applies to your store. {RAISE_NOTICE}"))
 }
 
 fn format_settings(context: &ServerContext, settings: &[EffectiveSetting]) -> String {

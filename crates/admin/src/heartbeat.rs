@@ -155,13 +155,13 @@ pub async fn oldest_node_format(vault: &Vault, now: UnixMs) -> Result<StoreForma
     Ok(recent.map(Heartbeat::supported_format).min().unwrap_or(StoreFormat::CURRENT))
 }
 
-/// Returns the name of a running node that cannot read `format`, if there is one.
+/// Returns the name and version of a running node that cannot read `format`, if there is one.
 pub async fn find_older_node(vault: &Vault, format: StoreFormat, now: UnixMs) -> Result<Option<String>> {
     let is_older = |node: &Heartbeat| now.since(node.at) <= SILENT_AFTER && node.supported_format() < format;
     for heartbeat in vault.get_each::<Heartbeat>(heartbeat_keys(vault).await?).await {
         // A node that stopped before a key rotation must not block every start.
         if let Some(older) = heartbeat.or_else(StoreError::absent_if_missing_key)?.filter(is_older) {
-            return Ok(Some(older.node));
+            return Ok(Some(format!("{} (version {})", older.node, older.version)));
         }
     }
     Ok(None)

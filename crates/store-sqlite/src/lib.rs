@@ -54,5 +54,6 @@ mod upgrade_tests;
 mod write;
 mod writer;
 
+pub use markers::read_markers;
 pub use schema::OpenError;
 pub use store::SqliteStore;

@@ -1,11 +1,22 @@
 //! Store markers, as rows of the `meta` table.
 
-use belfry_core::ports::markers::Marker;
+use std::path::Path;
+
+use belfry_core::ports::markers::{Marker, Markers};
+use rusqlite::{Connection, OpenFlags};
 
 use crate::database::{Result, SqliteCore};
 use crate::read::ReadQueries;
 use crate::schema::{VERSION, VERSION_WITH_MARKERS};
 use crate::sql;
+
+/// Returns the markers of a database that a server may have locked, or `None` if they cannot be read.
+#[must_use]
+pub fn read_markers(database: &Path) -> Option<Markers> {
+    let conn = Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_ONLY).ok()?;
+    let rows = ReadQueries { conn: &conn }.markers().ok()?;
+    rows.into_iter().map(|(name, value)| Some((Marker::from_name(&name).ok()?, value))).collect()
+}
 
 impl SqliteCore {
     pub(crate) fn set_marker(&self, marker: Marker, value: Option<&str>) -> Result<()> {

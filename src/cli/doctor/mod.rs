@@ -97,7 +97,8 @@ pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
             checks.extend(server::check_pauses(&config).await);
             let message = format!("{} is locked by the running server, as expected", sqlite_path(&config));
             checks.push(CheckResult::new("store", CheckVerdict::Good, message));
-            checks.extend(server::waiting_features(&config).await.into_iter().flat_map(store::older_format_notes));
+            let markers = belfry_store_sqlite::read_markers(&config.store.sqlite.path);
+            checks.extend(markers.iter().flat_map(store::older_format_notes));
         }
         open_result => {
             checks.push(server::check_listen_address_without_server(&config).await);

@@ -60,13 +60,6 @@ pub(super) async fn check_pauses(config: &Config) -> Option<CheckResult> {
     Some(CheckResult::new("pauses", CheckVerdict::Note, message))
 }
 
-/// Returns what the running server says is waiting for a newer store format.
-pub(super) async fn waiting_features(config: &Config) -> Option<String> {
-    let (_, response) = request_readiness(config).await.ok()?;
-    let checks = parse_readiness(&response)?.checks?;
-    checks.into_iter().find(|check| check.name == "store_format").map(|check| check.detail.into_owned())
-}
-
 /// Returns the problem that the running server reports in the check with this name, if any.
 pub(super) async fn problem(config: &Config, name: &str) -> Option<String> {
     let (_, response) = request_readiness(config).await.ok()?;

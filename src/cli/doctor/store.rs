@@ -1,5 +1,6 @@
 //! Checks the store's health, or reports why the store could not be opened.
 
+use belfry_core::ports::markers::Markers;
 use belfry_core::store_format::{RAISE_NOTICE, StoreFormat};
 
 use super::host::check_creatable;
@@ -63,23 +64,33 @@ pub(super) async fn check_store(
         // Either a single node runs all roles, or the store was just reported as unavailable.
         Ok(None) | Err(_) => {}
     }
-    checks.extend(check_format(&stores).await.into_iter().flatten());
+    checks.extend(check_format(config, &stores).await);
     checks.extend(memory::check_memory(config, &stores).await);
     checks.extend(history::check_moved_records(config, &stores).await);
     stores.close().await;
 }
 
-async fn check_format(stores: &Stores) -> Option<[CheckResult; 2]> {
-    let format = StoreFormat::from_markers(&stores.installation.get_markers().await.ok()?);
-    (format < StoreFormat::OLDEST_WRITTEN)
-        .then(|| older_format_notes(format!("the store has format {}", format.name())))
+async fn check_format(config: &Config, stores: &Stores) -> Vec<CheckResult> {
+    let Ok(markers) = stores.installation.get_markers().await else { return Vec::new() };
+    let format = StoreFormat::from_markers(&markers);
+    let mut checks = older_format_notes(&markers);
+    if let Ok(Some(node)) = stores.find_older_node(config, format).await {
+        let message = format!("{node} is running, but cannot read the store's format {}: stop it", format.name());
+        checks.push(CheckResult::new("nodes", CheckVerdict::Finding, message));
+    }
+    checks
 }
 
-pub(super) fn older_format_notes(description: String) -> [CheckResult; 2] {
-    [
-        CheckResult::new("store format", CheckVerdict::Note, format!("the store has an older format. {RAISE_NOTICE}")),
+pub(super) fn older_format_notes(markers: &Markers) -> Vec<CheckResult> {
+    let format = StoreFormat::from_markers(markers);
+    if format >= StoreFormat::OLDEST_WRITTEN {
+        return Vec::new();
+    }
+    let notice = format!("the store has an older format, {}. {RAISE_NOTICE}", format.name());
+    vec![
+        CheckResult::new("store format", CheckVerdict::Note, notice),
         // Released scripts look for this name.
-        CheckResult::new("engagement", CheckVerdict::Note, description),
+        CheckResult::new("engagement", CheckVerdict::Note, format!("the store has format {}", format.name())),
     ]
 }
 

@@ -47,6 +47,17 @@ fn slow_a_start_completes_the_raise_wherever_it_stopped_and_the_checks_before_it
     }
 }
 
+/// The locked store stands for one on which an older release still runs.
+#[test]
+fn slow_doctor_announces_the_raise_while_a_server_has_the_store() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = ServerProcess::start(dir.path(), &["--port", "0"], &[]);
+    assert!(!is_older(dir.path()));
+    keep_markers(dir.path(), 4);
+    assert!(run(dir.path(), &["doctor"], &[]).stdout.contains("the store has an older format, 0.5"));
+    stop(server);
+}
+
 #[test]
 fn slow_the_command_raises_a_stopped_store_unless_rollback_is_kept() {
     let dir = tempfile::tempdir().unwrap();
