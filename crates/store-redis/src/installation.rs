@@ -21,6 +21,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const MOVED_MESSAGE: &str = "the store's data was moved after this node started; restart it with the new configuration";
 
+/// A raise waits for running nodes, so only one that was suspended or cut off sees this.
+const RAISED_MESSAGE: &str = "the store was raised to a newer format after this node started; upgrade this node";
+
 impl RedisStore {
     /// Spawns a task that checks the installation every second for as long as the store exists.
     pub fn spawn_installation_monitor(&self) {
@@ -60,6 +63,9 @@ impl RedisStore {
                 || is_set(Marker::RecordsInHistory) != at_join.contains_key(&Marker::RecordsInHistory)
             {
                 self.stop_reason.get_or_init(|| MOVED_MESSAGE);
+            }
+            if Marker::ALL.into_iter().filter(|marker| is_set(*marker)).count() < names.len() {
+                self.stop_reason.get_or_init(|| RAISED_MESSAGE);
             }
         }
         let stored_secret = replies::into_optional_bytes(stored_secret)?.unwrap_or_default();

@@ -33,7 +33,7 @@ pub enum Marker {
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    const ALL: [Self; 10] = [
+    pub const ALL: [Self; 10] = [
         Self::InboxRecords,
         Self::RecordsInHistory,
         Self::CopyInProgress,

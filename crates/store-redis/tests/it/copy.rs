@@ -31,6 +31,21 @@ async fn a_node_that_the_copy_did_not_see_stops_at_its_next_call() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_was_suspended_during_a_raise_of_the_format_stops() {
+    let server = RedisServer::start_default();
+    let node = new_store(&server);
+    node.prepare().await.unwrap();
+    node.set_marker(Marker::Format7, Some("1".into())).await.unwrap();
+    node.join("suspended", false).await;
+    node.queue_depths().await.unwrap();
+    let [markers]: [String; 1] = server.query(&["KEYS", "*markers"]);
+    server.query::<()>(&["HSET", &markers, "format_9.9", "1"]);
+    RedisCopy::new(new_store(&server), &[]).start_new_era().await.unwrap();
+    let error = node.queue_depths().await.unwrap_err().to_string();
+    assert!(error.contains("raised to a newer format"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn records_need_no_scan_and_a_shared_attachment_is_read_once_per_shard() {
     const SIZE: usize = 100_000;
     let [from, to] = [(); 2].map(|()| RedisServer::start_default());
