@@ -112,7 +112,13 @@ impl<'a> Checker<'a> {
             id = notification.to_owned();
         }
         self.wait_for(&intent.name, || {
-            let Some(notification) = self.site.get(&format!("/v1/notifications/{id}")) else { return Ok(None) };
+            let Some(notification) = self.site.get(&format!("/v1/notifications/{id}")) else {
+                // A run's lost notification is replaced a few seconds after the loss is found.
+                let must_return = intent.kind == Kind::Trigger
+                    && !self.is_reported_as_lost(intent)
+                    && !self.was_sent_without_replica(&intent.name);
+                return if must_return { Err(Value::Null) } else { Ok(None) };
+            };
             let delivery = notification["deliveries"][0].clone();
             let is_waiting =
                 matches!(delivery["state"].as_str(), Some("scheduled" | "queued" | "deferred" | "sending"));
