@@ -149,13 +149,16 @@ pub async fn start_with_callback(
     start_node(config, options, Arc::new(SystemClock), on_listening).await
 }
 
-/// Like [`start`] with `ephemeral`, but on another clock, so that a test can run a whole node in virtual time. Brokers
-/// still use the system's clock.
+/// Like [`start`], but on another clock, so that a test can run a whole node in virtual time. Brokers and Redis still use
+/// their own clocks.
 ///
 /// # Errors
 /// The same as [`start`].
-pub async fn start_in_memory(config: Config, clock: Arc<dyn Clock>) -> anyhow::Result<RunningApp> {
-    let options = StartOptions { ephemeral: true, port: Some(0), ..StartOptions::default() };
+pub async fn start_with_clock(
+    config: Config,
+    options: StartOptions,
+    clock: Arc<dyn Clock>,
+) -> anyhow::Result<RunningApp> {
     start_node(config, options, clock, |_| {}).await
 }
 

@@ -25,6 +25,7 @@ mod fuzz;
 mod inbox;
 mod integrations;
 mod kill;
+mod lives;
 mod maintenance;
 mod network;
 mod nodes;

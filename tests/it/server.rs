@@ -38,8 +38,23 @@ impl LiveServer {
 
     /// Like [`Self::start`], on a clock that the test can advance. The server has no sandbox.
     pub fn start_with_clock(runtime: Runtime, sections: &str, clock: Arc<ShiftedClock>) -> Self {
+        Self::start_with_clock_and(runtime, None, sections, clock, |_| ())
+    }
+
+    /// Like [`Self::start_with_clock`], after `write_files`. The store is ephemeral if `store_config` is `None`.
+    pub fn start_with_clock_and(
+        runtime: Runtime,
+        store_config: Option<&str>,
+        sections: &str,
+        clock: Arc<ShiftedClock>,
+        write_files: impl Fn(&TempDir),
+    ) -> Self {
         let mut server = Self::new_unstarted(runtime, &[]);
-        server.app = Some(server.runtime.block_on(app::start_in_memory(server.load_config(sections), clock)).unwrap());
+        write_files(&server.dir);
+        store_config.into_iter().for_each(|store_config| store_config.clone_into(&mut server.store_config));
+        let options = StartOptions { ephemeral: store_config.is_none(), port: Some(0), ..StartOptions::default() };
+        let start = app::start_with_clock(server.load_config(sections), options, clock);
+        server.app = Some(server.runtime.block_on(start).unwrap());
         server
     }
 

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::system::SystemClock;
 use belfry_domain::UnixMs;
+use tokio::sync::Notify;
 
 /// The system clock plus an offset that tests advance.
 #[derive(Default)]
@@ -14,15 +15,23 @@ pub struct ShiftedClock {
     offset_ms: AtomicI64,
     /// If the clock is frozen, the base time to which the offset is added.
     frozen_at: Option<(UnixMs, MonotonicTime)>,
+    /// Set if an advance ends the sleeps that it passes.
+    advanced: Option<Notify>,
 }
 
 impl ShiftedClock {
     pub fn frozen() -> Self {
-        Self { offset_ms: AtomicI64::new(0), frozen_at: Some((SystemClock.now(), SystemClock.monotonic())) }
+        Self { frozen_at: Some((SystemClock.now(), SystemClock.monotonic())), ..Self::default() }
+    }
+
+    /// Advancing this clock also times out the store calls that are in flight.
+    pub fn waking_sleepers() -> Self {
+        Self { advanced: Some(Notify::new()), ..Self::default() }
     }
 
     pub fn advance(&self, duration: Duration) {
         self.offset_ms.fetch_add(i64::try_from(duration.as_millis()).unwrap(), Ordering::SeqCst);
+        self.advanced.iter().for_each(Notify::notify_waiters);
     }
 }
 
@@ -39,8 +48,16 @@ impl Clock for ShiftedClock {
     }
 
     async fn sleep_until(&self, deadline: MonotonicTime) {
-        let remaining = deadline.saturating_sub(self.monotonic());
-        SystemClock.sleep_until(SystemClock.monotonic() + remaining).await;
+        loop {
+            let advanced = self.advanced.as_ref().map(Notify::notified);
+            let remaining = deadline.saturating_sub(self.monotonic());
+            let sleep = SystemClock.sleep_until(SystemClock.monotonic() + remaining);
+            let Some(advanced) = advanced else { return sleep.await };
+            tokio::select! {
+                () = sleep => return,
+                () = advanced => {}
+            }
+        }
     }
 }
 

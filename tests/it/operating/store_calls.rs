@@ -32,7 +32,8 @@ impl Node {
         let config = Config::load(&ConfigSources { file: Some(file), env }).unwrap();
         drop(rustls::crypto::ring::default_provider().install_default());
         let clock = Arc::new(VirtualClock::default());
-        let node = Self { app: app::start_in_memory(config, clock.clone()).await.unwrap(), clock };
+        let options = app::StartOptions { ephemeral: true, port: Some(0), ..app::StartOptions::default() };
+        let node = Self { app: app::start_with_clock(config, options, clock.clone()).await.unwrap(), clock };
         node.pass_time(2 * MINUTE + Duration::from_millis(500)).await;
         node
     }
