@@ -8,7 +8,7 @@ use belfry_test_support::postgres::PostgresServer;
 
 use crate::contract_search::{find, numbered_entry};
 use crate::fixture::{
-    DAY, at, entry, entry_with, expire, id, load, marker, open, options, owner, positions, put, with_attachments,
+    DAY, at, entry, entry_with, expire, id, load, marker, open, owner, positions, put, with_attachments,
 };
 
 struct Database<'a> {
@@ -73,13 +73,14 @@ async fn a_transaction_adds_four_statements_to_its_own(database: &Database<'_>) 
 }
 
 async fn records_of_both_encodings_share_a_table(database: &Database<'_>) {
-    let without_format = PostgresHistory::new(&options(&database.server.url_of(&database.name))).unwrap();
-    put(&without_format, &[entry(1)]).await;
+    put(&database.store, &[entry(1)]).await;
+    // Releases before 0.4 compressed records with LZ4.
+    let json = serde_json::to_vec(&entry(1).row.record).unwrap();
+    let block = lz4_flex::block::compress_with_dict(&json, include_bytes!("../../src/dictionary-1.txt"));
+    database.sql(&format!("UPDATE belfry_records SET body = '\\x01{:08x}{}'", json.len(), belfry_domain::hex(&block)));
     put(&database.store, &[entry(2)]).await;
     assert_eq!(database.sql("SELECT array_agg(get_byte(body, 0) ORDER BY position) FROM belfry_records"), "{1,2}");
-    for store in [&without_format, &database.store] {
-        assert_eq!([load(store, 1).await, load(store, 2).await], [Some(entry(1)), Some(entry(2))]);
-    }
+    assert_eq!([load(&database.store, 1).await, load(&database.store, 2).await], [Some(entry(1)), Some(entry(2))]);
 }
 
 async fn deleting_records_leaves_no_orphan_rows(database: &Database<'_>) {
