@@ -89,6 +89,8 @@ impl Player {
     }
 
     pub fn act(&mut self, world: &World, action: Option<Action>) {
+        // After a violation, the node may refuse what the oracle allows.
+        let action = action.filter(|_| self.oracle.violations.is_empty());
         let mut facts = self.oracle.now().clone();
         match action {
             None => {}

@@ -4,7 +4,7 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 
-use super::life::{Class, Way};
+use super::life::{Channel, Class, Way};
 use super::oracle::Message;
 use super::world::{TIMEOUT, WAIT, World, workflow_name};
 use crate::events::publish;
@@ -57,7 +57,8 @@ impl World {
         let due_at = self.now() + WAIT;
         match way {
             Way::Notification if *class == Class::Code => {
-                let request = json!({"recipient": id, "purpose": tag, "channels": [channel.name()], "template": "pin",
+                let channel = if *channel == Channel::Push { "push" } else { channel.name() };
+                let request = json!({"recipient": id, "purpose": tag, "channels": [channel], "template": "pin",
                     "data": {"tag": tag}});
                 post("/v1/codes", request);
             }
@@ -113,13 +114,16 @@ impl World {
                 matches!(trigger["state"].as_str(), Some("done" | "cancelled"))
             }),
             Creation::Broadcast(id) => {
-                has_ended(format!("/v1/broadcasts/{id}"), &|broadcast| broadcast["state"] == "finished");
+                has_ended(format!("/v1/broadcasts/{id}"), &|broadcast| broadcast["state"] == "done");
             }
             Creation::Schedule(name) => {
                 has_ended(format!("/v1/schedules/{name}"), &|schedule| schedule["last_run"].is_object());
             }
             Creation::Event(group) => {
-                wait_until("the event is accepted", TIMEOUT, || self.search(&format!("group={group}")).pop());
+                wait_until(&format!("the event {group} is accepted"), TIMEOUT, || {
+                    assert_eq!(self.server.get("/v1/dead-letters?kind=event")["data"], json!([]));
+                    self.search(&format!("group={group}")).pop()
+                });
             }
         }
     }

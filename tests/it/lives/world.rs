@@ -12,7 +12,7 @@ use belfry_test_support::clock::ShiftedClock;
 use belfry_test_support::redis::RedisServer;
 use belfry_test_support::redis::valkey::valkey_options;
 use belfry_test_support::smtp_stub::{ReceivedEmail, SmtpAction, SmtpScript, SmtpStage, SmtpStub};
-use belfry_test_support::wait::wait_with_progress;
+use belfry_test_support::wait::{wait_until, wait_with_progress};
 use jiff::{SignedDuration, Timestamp};
 use ring::hmac;
 use serde_json::{Value, json};
@@ -139,7 +139,7 @@ impl World {
         let runtime = Runtime::new().unwrap();
         let relay = runtime.block_on(SmtpStub::start(SmtpScript::default()));
         let twilio = ApiStub::start([ApiReply::json(201, &json!({"sid": "SM1", "status": "queued"}))]);
-        let broker = RedisServer::start_default();
+        let broker = RedisServer::start(valkey_options().with_fake_clock());
         let store = matches!(store, Store::Redis).then(|| RedisServer::start(valkey_options().with_fake_clock()));
         let providers = format!(
             "[http]\npublic_url = '{PUBLIC_URL}'\n\
@@ -167,7 +167,7 @@ impl World {
 
     pub fn pass_time(&mut self, duration: Duration) {
         self.elapsed += duration;
-        if let Some(redis) = &self.store {
+        for redis in self.store.iter().chain([&self.broker]) {
             redis.step_clock(self.elapsed.as_secs().cast_signed());
         }
         self.clock.advance(duration);
@@ -187,7 +187,11 @@ impl World {
             // A record expires some time after its last receipt could have come.
             Phase::WeeksLater => {
                 self.pass_time(4 * DAY);
-                self.wait_until_none("state=accepted&channel=sms");
+                // The newest is the last to end.
+                wait_until("no receipt is awaited", TIMEOUT, || {
+                    let newest = self.search("state=accepted&channel=sms");
+                    newest.iter().all(|sms| sms["deliveries"][0]["ended"] == true).then_some(())
+                });
                 self.pass_time(21 * DAY);
                 self.wait_until_none("");
             }
