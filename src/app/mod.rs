@@ -55,7 +55,7 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::markers::Marker;
 use belfry_core::restored_work::hold_restored_work;
-use belfry_core::store_format::{FormatGate, StoreFormat};
+use belfry_core::store_format::{FormatGate, PREVIOUS_FORMAT_NOTICE, StoreFormat};
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_engine::Engine;
@@ -206,7 +206,7 @@ async fn start_node(
         stores.refuse_outdated_store().await?;
         stores.refuse_lost_store(startup_monitor.as_ref()).await;
     }
-    let store_warnings = stores.startup_warnings(&config).await?;
+    let mut store_warnings = stores.startup_warnings(&config).await?;
     stores.store_record_location(&config, startup_monitor.as_ref()).await?;
     let (mut stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     if was_empty && let Some(hold) = stores.holds.active_hold().await? {
@@ -217,7 +217,10 @@ async fn start_node(
     let catalog = load_templates(&config)?;
     let found_format = stores.init_format(&config, &vault, startup_monitor.as_ref()).await?;
     let format = FormatGate::new(stores.installation.clone(), config.store.keep_rollback, recorder.clone());
-    format.allows(StoreFormat::CURRENT).await?;
+    if !format.allows(StoreFormat::CURRENT).await? && config.store.keep_rollback {
+        let message = PREVIOUS_FORMAT_NOTICE.into();
+        store_warnings.push(ConfigWarning { key: "store".into(), message, is_serious: false });
+    }
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
     let inboxes = stores.inboxes(vault.clone(), recorder.clone());

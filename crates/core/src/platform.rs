@@ -21,3 +21,10 @@ pub struct Platform {
     pub format: Arc<FormatGate>,
     pub loss_gate: Arc<LossGate>,
 }
+
+impl Platform {
+    /// See [`FormatGate::permits`].
+    pub async fn format_permits(&self, feature: &'static str) -> bool {
+        self.format.permits(feature, &*self.clock).await
+    }
+}

@@ -3,12 +3,15 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
 
 use crate::observe::{NoopTelemetry, TelemetryEvent, TelemetrySink};
+use crate::ports::clock::{Clock, MonotonicTime};
 use crate::ports::installation::InstallationStore;
 use crate::ports::markers::{Marker, Markers};
 use crate::ports::rollout::RolloutHandle;
 use crate::records::Result;
+use crate::timeout::with_store_timeout;
 
 /// The value of [`Marker::Format4`] in a store that never had an older format.
 const SINCE_CREATION: &str = "new";
@@ -18,6 +21,15 @@ pub const RAISE_NOTICE: &str = "`belfry serve` raises a store from before 0.7 to
     store.keep_rollback. That ends rollback to 0.6 and older, and turns on fixes that change what is sent. Back up \
     first; see docs/older-versions.md#the-store-format-is-raised";
 
+/// Tells the operator what is off while the store has the previous release's format.
+pub const PREVIOUS_FORMAT_NOTICE: &str = "has format 0.7, in which an unsubscribe follows everyone at its address, a \
+    complaint or bounce is dropped once its email's record has expired, and guests who share an email address overwrite \
+    each other. Once every node is upgraded and none has store.keep_rollback, run belfry store upgrade; see \
+    docs/upgrades.md#store-format";
+
+/// The longest wait for a raise that a write could do without, and the time before it is tried again.
+const OPTIONAL_RAISE_INTERVAL: Duration = Duration::from_secs(1);
+
 /// What a store may hold, named after the first release that reads all of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StoreFormat {
@@ -26,13 +38,14 @@ pub enum StoreFormat {
     V0_4,
     V0_5,
     V0_7,
+    V0_8,
 }
 
 impl StoreFormat {
-    pub const CURRENT: Self = Self::V0_7;
+    pub const CURRENT: Self = Self::V0_8;
     /// The previous release's format. A node raises an older store to it at its start, so nothing asks for less.
     pub const OLDEST_WRITTEN: Self = Self::V0_7;
-    pub const ALL: [Self; 5] = [Self::V0_2, Self::V0_3, Self::V0_4, Self::V0_5, Self::V0_7];
+    pub const ALL: [Self; 6] = [Self::V0_2, Self::V0_3, Self::V0_4, Self::V0_5, Self::V0_7, Self::V0_8];
 
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -42,6 +55,7 @@ impl StoreFormat {
             Self::V0_4 => "0.4",
             Self::V0_5 => "0.5",
             Self::V0_7 => "0.7",
+            Self::V0_8 => "0.8",
         }
     }
 
@@ -49,7 +63,9 @@ impl StoreFormat {
     #[must_use]
     pub fn from_markers(markers: &Markers) -> Self {
         let is_set = |marker| markers.contains_key(marker);
-        if is_set(&Marker::Format7) {
+        if is_set(&Marker::Format8) {
+            Self::V0_8
+        } else if is_set(&Marker::Format7) {
             Self::V0_7
         } else if is_set(&Marker::Format5) {
             Self::V0_5
@@ -63,12 +79,14 @@ impl StoreFormat {
     }
 
     const fn markers(self) -> &'static [Marker] {
+        use Marker::{Format4, Format5, Format7, Format8, InboxRecords, People};
         match self {
             Self::V0_2 => &[],
-            Self::V0_3 => &[Marker::People, Marker::InboxRecords],
-            Self::V0_4 => &[Marker::People, Marker::InboxRecords, Marker::Format4],
-            Self::V0_5 => &[Marker::People, Marker::InboxRecords, Marker::Format4, Marker::Format5],
-            Self::V0_7 => &[Marker::People, Marker::InboxRecords, Marker::Format4, Marker::Format5, Marker::Format7],
+            Self::V0_3 => &[People, InboxRecords],
+            Self::V0_4 => &[People, InboxRecords, Format4],
+            Self::V0_5 => &[People, InboxRecords, Format4, Format5],
+            Self::V0_7 => &[People, InboxRecords, Format4, Format5, Format7],
+            Self::V0_8 => &[People, InboxRecords, Format4, Format5, Format7, Format8],
         }
     }
 
@@ -122,6 +140,8 @@ pub struct FormatGate {
     telemetry: Arc<dyn TelemetrySink>,
     /// The newest [`StoreFormat`] that the store is known to have.
     known: AtomicU8,
+    /// When [`Self::permits`] may next ask the store. It is locked while it does, so that other writes get its result.
+    next_raise_at: tokio::sync::Mutex<MonotonicTime>,
 }
 
 impl FormatGate {
@@ -139,6 +159,7 @@ impl FormatGate {
             rollout: RolloutHandle::default(),
             telemetry,
             known,
+            next_raise_at: tokio::sync::Mutex::default(),
         })
     }
 
@@ -152,6 +173,7 @@ impl FormatGate {
             rollout: RolloutHandle::default(),
             telemetry: Arc::new(NoopTelemetry),
             known,
+            next_raise_at: tokio::sync::Mutex::default(),
         })
     }
 
@@ -177,6 +199,26 @@ impl FormatGate {
     pub async fn may_predate_0_4(&self) -> Result<bool> {
         let Some(installation) = &self.installation else { return Ok(false) };
         Ok(installation.get_markers().await?.get(&Marker::Format4).is_none_or(|value| value != SINCE_CREATION))
+    }
+
+    /// Whether a write may add what only the current format has, and raises the format if it can. If not, the caller
+    /// does what the previous release did. `feature` is for the log.
+    pub async fn permits(&self, feature: &'static str, clock: &dyn Clock) -> bool {
+        self.is_known_to_allow(StoreFormat::CURRENT) || Box::pin(self.try_raise(feature, clock)).await
+    }
+
+    async fn try_raise(&self, feature: &'static str, clock: &dyn Clock) -> bool {
+        let mut next_raise_at = self.next_raise_at.lock().await;
+        if clock.monotonic() >= *next_raise_at {
+            let result = with_store_timeout(clock, OPTIONAL_RAISE_INTERVAL, self.raise(StoreFormat::CURRENT)).await;
+            *next_raise_at = clock.monotonic() + OPTIONAL_RAISE_INTERVAL;
+            match result {
+                Ok(Ok(())) => {}
+                Ok(Err(blocker)) => self.telemetry.record(&TelemetryEvent::FormatBlocked { feature, blocker }),
+                Err(error) => self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "markers", error }),
+            }
+        }
+        self.is_known_to_allow(StoreFormat::CURRENT)
     }
 
     /// Raises the format for a write that needs it, unless an earlier release may still need the store.

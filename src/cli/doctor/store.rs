@@ -1,7 +1,7 @@
 //! Checks the store's health, or reports why the store could not be opened.
 
 use belfry_core::ports::markers::Markers;
-use belfry_core::store_format::{RAISE_NOTICE, StoreFormat};
+use belfry_core::store_format::{PREVIOUS_FORMAT_NOTICE, RAISE_NOTICE, StoreFormat};
 
 use super::host::check_creatable;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
@@ -84,7 +84,8 @@ async fn check_format(config: &Config, stores: &Stores) -> Vec<CheckResult> {
 pub(super) fn older_format_notes(markers: &Markers) -> Vec<CheckResult> {
     let format = StoreFormat::from_markers(markers);
     if format >= StoreFormat::OLDEST_WRITTEN {
-        return Vec::new();
+        let note = CheckResult::new("store format", CheckVerdict::Note, format!("the store {PREVIOUS_FORMAT_NOTICE}"));
+        return Vec::from_iter((format < StoreFormat::CURRENT).then_some(note));
     }
     let notice = format!("the store has an older format, {}. {RAISE_NOTICE}", format.name());
     vec![

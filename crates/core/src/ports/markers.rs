@@ -27,13 +27,15 @@ pub enum Marker {
     Format5,
     /// The store has format 0.7.
     Format7,
+    /// The store has format 0.8.
+    Format8,
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::InboxRecords,
         Self::RecordsInHistory,
         Self::CopyInProgress,
@@ -44,6 +46,7 @@ impl Marker {
         Self::Format4,
         Self::Format5,
         Self::Format7,
+        Self::Format8,
     ];
 
     /// Returns the stored name, which must never change.
@@ -60,6 +63,7 @@ impl Marker {
             Self::Format4 => "format_0.4",
             Self::Format5 => "format_0.5",
             Self::Format7 => "format_0.7",
+            Self::Format8 => "format_0.8",
         }
     }
 
