@@ -17,6 +17,14 @@ use crate::message_id::MessageIdVersion;
 use crate::time::UnixMs;
 use crate::timeline::EntryPoint;
 
+/// Starts the id of someone whom a trigger names by email address alone.
+pub const GUEST_ID_PREFIX: &str = "belfry:guest:";
+
+#[must_use]
+pub fn is_guest(recipient: &str) -> bool {
+    recipient.starts_with(GUEST_ID_PREFIX)
+}
+
 /// The record of an intent, without its content and without its deliveries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notification {

@@ -235,6 +235,7 @@ mod tests {
             until: None,
             origin: "del_1".into(),
             note: None,
+            people: Default::default(),
         };
         bounces.remember_suppression("main", owner.clone(), entry.clone(), Duration::ZERO);
         assert_eq!(bounces.take_recent("main", RejectionSpikeDetector::WINDOW), []);

@@ -156,6 +156,7 @@ pub fn manual_suppression(address: &str, since: UnixMs) -> SuppressionEntry {
         until: None,
         origin: "key_1".into(),
         note: None,
+        people: Default::default(),
     }
 }
 

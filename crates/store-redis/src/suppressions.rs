@@ -12,6 +12,7 @@ use belfry_core::ports::suppressions::{
     MAX_SUPPRESSIONS_PER_PAGE, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId,
     SuppressionLookupResult, SuppressionStore, max_entries,
 };
+use belfry_core::records::{MAX_WRITE_ATTEMPTS, contention_error};
 use belfry_core::store_rules::devices::{TIME_DIGITS, sortable_time};
 use belfry_core::store_rules::suppressions;
 use belfry_core::stored;
@@ -66,18 +67,27 @@ impl SuppressionStore for RedisStore {
         entry: &SuppressionEntry,
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
-        // Replacing an entry that a newer version wrote would drop what that version added.
-        if let Err(error @ StoreError::Newer(_)) =
-            decode_suppression(&self.read_suppression(owner, entry.id(owner)).await?)
-        {
-            return Err(error);
+        for _ in 0..MAX_WRITE_ATTEMPTS {
+            let stored = self.read_suppression(owner, entry.id(owner)).await?;
+            let existing = match decode_suppression(&stored) {
+                // Replacing an entry that a newer version wrote would drop what that version added.
+                Err(error @ StoreError::Newer(_)) => return Err(error),
+                decoded => decoded.ok(),
+            };
+            // The script merges only the times.
+            let reply = if existing.iter().chain([entry]).all(|entry| entry.people.is_empty()) {
+                self.run_suppression_put(owner, entry, on_conflict, None).await?
+            } else {
+                let merged = suppressions::merge_entry(existing.as_ref(), entry, on_conflict);
+                self.run_suppression_put(owner, &merged, OnConflict::Replace, Some(stored)).await?
+            };
+            return Ok(match reply {
+                Value::Int(reply::STALE) => continue,
+                Value::Int(reply::LIMIT_REACHED) => PutSuppressionResult::TooMany,
+                value => PutSuppressionResult::Stored(Box::new(decode_suppression(&replies::into_bytes(value)?)?)),
+            });
         }
-        match self.run_suppression_put(owner, entry, on_conflict, None).await? {
-            Value::Int(reply::LIMIT_REACHED) => Ok(PutSuppressionResult::TooMany),
-            stored_value => {
-                Ok(PutSuppressionResult::Stored(Box::new(decode_suppression(&replies::into_bytes(stored_value)?)?)))
-            }
-        }
+        Err(contention_error())
     }
 
     async fn swap_suppression(
@@ -137,7 +147,7 @@ impl RedisStore {
         replies::into_bytes(value)
     }
 
-    /// Stores an entry; with `expected`, only in place of that value.
+    /// Stores an entry; with `expected`, only in place of that value, which is empty if there was none.
     async fn run_suppression_put(
         &self,
         owner: &Owner,
@@ -158,6 +168,7 @@ impl RedisStore {
             body,
             decimal_arg(max_entries(entry) as u64),
             decimal_arg(on_conflict == OnConflict::KeepLonger),
+            decimal_arg(expected.is_some()),
             expected.unwrap_or_default(),
         ];
         let keys = self.suppression_keys(owner, id);

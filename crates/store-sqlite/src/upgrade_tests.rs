@@ -144,6 +144,7 @@ async fn upgrade_from_layout_4_preserves_data_and_adds_suppressions() {
         until: None,
         origin: "key_1".into(),
         note: None,
+        people: Default::default(),
     };
     assert_eq!(
         store.put_suppression(&owner, &entry).await.unwrap(),

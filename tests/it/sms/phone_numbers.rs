@@ -35,6 +35,7 @@ fn suppress_unnormalised_number(server: &LiveServer, phone_number: &str) {
             until: None,
             origin: "key_1".into(),
             note: None,
+            people: Default::default(),
         };
         let owner = Owner { tenant: "default".into(), environment: "live".into() };
         store.put_suppression(&owner, &entry).await.unwrap();

@@ -102,6 +102,7 @@ async fn check_suppression_stored_as(stored: &str, other_spelling: &str) {
         until: None,
         origin: "key_1".into(),
         note: None,
+        people: Default::default(),
     };
     app.store.put_suppression(&owner(), &entry).await.unwrap();
     let id = entry.id(&owner()).to_string();

@@ -295,6 +295,7 @@ async fn at_the_suppression_limit_an_opt_out_is_not_lost() {
             until: None,
             origin: "page".into(),
             note: None,
+            people: Default::default(),
         };
         assert!(
             matches!(app.store.put_suppression(&owner, &suppression).await.unwrap(), PutSuppressionResult::Stored(_)),

@@ -4,7 +4,7 @@
 use belfry_domain::admission::{AdmissionContext, AdmissionRules, HolderConsent};
 use belfry_domain::preferences::Preferences;
 use belfry_domain::subject::CallSubject;
-use belfry_domain::suppression::{Inheritance, Suppression, SuppressionKind};
+use belfry_domain::suppression::{Inheritance, Suppression};
 use belfry_domain::{ChannelKind, Delivery, Key, Notification, Reason, UnixMs};
 
 use super::defaults::{DefaultsSource, LoadedDefaults};
@@ -140,13 +140,14 @@ impl ConsentQuery {
         self.address.is_none() && self.aliases.is_empty() && self.recipient.is_none() && self.defaults.is_none()
     }
 
-    /// Returns the keys of the other email addresses at which the recipient has unsubscribed.
-    fn other_address_keys(&self, hashes: &[String]) -> Vec<Key> {
-        let Some(RecipientRef { owner, .. }) = self.recipient.as_ref().filter(|_| self.is_email) else {
+    /// Returns the other email addresses at which the recipient has unsubscribed.
+    fn other_addresses(&self, index: usize, hashes: &[String], secret: &Secret) -> Vec<OtherAddress> {
+        let Some(recipient @ RecipientRef { owner, .. }) = self.recipient.as_ref().filter(|_| self.is_email) else {
             return Vec::new();
         };
         let keys = hashes.iter().map(|hash| address_key(&owner.tenant, &owner.environment, ChannelKind::Email, hash));
-        keys.filter(|key| self.address != Some(*key)).collect()
+        let other_address = |key| OtherAddress { index, key, person: RetainedOptOuts::person_hash(secret, recipient) };
+        keys.filter(|key| self.address != Some(*key)).map(other_address).collect()
     }
 
     /// `unsubscribed_hashes` are the email addresses at which the recipient has used a link of their own.
@@ -272,7 +273,7 @@ async fn load_own_consent(
                 consent.suppressions.extend(entries.iter().map(|entry| query.to_rule(entry, &unsubscribed_hashes)))
             });
         }
-        other_addresses.extend(query.other_address_keys(&unsubscribed_hashes).into_iter().map(|key| (index, key)));
+        other_addresses.extend(query.other_addresses(index, &unsubscribed_hashes, secret));
     }
     if !other_addresses.is_empty() {
         Box::pin(add_unsubscribes(suppression_store, &other_addresses, &mut results)).await;
@@ -283,16 +284,22 @@ async fn load_own_consent(
     results
 }
 
-/// Adds the unsubscribes of each address to the result at its index.
+/// Another address at which the recipient of the query at `index` may have unsubscribed.
+struct OtherAddress {
+    index: usize,
+    key: Key,
+    person: String,
+}
+
 async fn add_unsubscribes(
     store: &dyn SuppressionStore,
-    addresses: &[(usize, Key)],
+    addresses: &[OtherAddress],
     results: &mut [Result<Consent, StoreError>],
 ) {
-    let lookups = store.find_suppressions_by_key(addresses.iter().map(|(_, key)| *key).collect()).await;
-    for ((index, _), lookup) in addresses.iter().zip(lookups) {
+    let lookups = store.find_suppressions_by_key(addresses.iter().map(|address| address.key).collect()).await;
+    for (OtherAddress { index, person, .. }, lookup) in addresses.iter().zip(lookups) {
         merge_result(&mut results[*index], lookup, |consent, entries| {
-            let unsubscribes = entries.iter().filter(|entry| entry.kind == SuppressionKind::Unsubscribe);
+            let unsubscribes = entries.iter().filter(|entry| entry.follows(person));
             let inheritance = Some(Inheritance::OtherAddress);
             consent.suppressions.extend(unsubscribes.map(|entry| Suppression { inheritance, ..entry.to_rule() }));
         });

@@ -5,6 +5,7 @@ use belfry_domain::preferences::Preferences;
 use belfry_domain::{UnixMs, hex};
 
 use crate::crypto::secret::Secret;
+use crate::ports::deliveries::Owner;
 use crate::ports::preferences::{Block, PreferenceRecord, RecipientRef};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,12 +18,26 @@ pub struct RetainedOptOuts {
 }
 
 impl RetainedOptOuts {
-    /// Returns the name of the recipient's record. It has a control character, so it is nobody's id.
+    /// Returns the keyed hash by which opt-outs know a person. It outlasts their erasure.
+    #[must_use]
+    pub fn person_hash(secret: &Secret, RecipientRef { owner, recipient }: &RecipientRef) -> String {
+        match recipient.strip_suffix('\t') {
+            Some(hash) => hash.to_owned(),
+            None => hex(&secret.hash(&["opt-outs", &owner.tenant, recipient].map(str::as_bytes))[..16]),
+        }
+    }
+
+    /// Returns the name of the recipient's record.
     #[must_use]
     pub fn location(secret: &Secret, recipient: &RecipientRef) -> RecipientRef {
-        let RecipientRef { owner, recipient } = recipient;
-        let hash = secret.hash(&["opt-outs", &owner.tenant, recipient].map(str::as_bytes));
-        RecipientRef { owner: owner.clone(), recipient: hex(&hash[..16]) + "\t" }
+        Self::location_of_hash(&recipient.owner, Self::person_hash(secret, recipient))
+    }
+
+    /// The name has a control character, so it is nobody's id. It can stand in for the id of a person whose hash alone is
+    /// known.
+    #[must_use]
+    pub fn location_of_hash(owner: &Owner, hash: String) -> RecipientRef {
+        RecipientRef { owner: owner.clone(), recipient: hash + "\t" }
     }
 
     #[must_use]

@@ -1,6 +1,7 @@
 //! Storage of suppressions: addresses that must no longer receive certain kinds of message. Entries are stored only by
 //! the keyed hash of the address. [`belfry_domain::suppression`] defines which messages each kind blocks.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::StoreError;
 use super::deliveries::{Owner, SmsSummary};
+use crate::crypto::links::LinkedAddress;
 
 /// Maximum number of entries for one address, not counting [`RESERVED_ENTRIES`].
 pub const MAX_ENTRIES_PER_ADDRESS: usize = 32;
@@ -96,35 +98,25 @@ pub struct SuppressionEntry {
     /// Free-text note from an operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+    /// Who made an unsubscribe, by their [hashes](crate::policy::retained::RetainedOptOuts::person_hash). Empty, or with
+    /// [`UNKNOWN_PERSON`], if nobody knows. Needs store format 0.8.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub people: BTreeSet<String>,
 }
 
-impl SuppressionEntry {
-    /// Creates the entry for a STOP that the recipient of `sms` sent to `sender`.
-    #[must_use]
-    pub fn from_stop(sms: SmsSummary, sender: &str, now: UnixMs) -> Self {
-        Self {
-            channel: ChannelKind::of_sender(sender),
-            address_hash: sms.address_hash,
-            address_mask: sms.address_mask,
-            kind: SuppressionKind::Stop,
-            category: None,
-            brand: None,
-            except: Vec::new(),
-            sender: Some(sender.to_owned()),
-            since: now,
-            until: None,
-            origin: sms.id.to_string(),
-            note: None,
-        }
-    }
+/// In [`SuppressionEntry::people`], stands for an unsubscribe that belongs to the address.
+pub const UNKNOWN_PERSON: &str = "*";
+/// Stands in place of the masked address if the person is, or may have been, erased.
+pub const REDACTED_ADDRESS: &str = "…";
 
-    /// Creates an entry for the address of `delivery`, caused by that delivery's outcome.
+impl SuppressionEntry {
+    /// Creates an entry that blocks every category and never expires.
     #[must_use]
-    pub fn from_delivery(delivery: &Delivery, kind: SuppressionKind, now: UnixMs) -> Self {
+    pub fn new(address: LinkedAddress, kind: SuppressionKind, origin: String, now: UnixMs) -> Self {
         Self {
-            channel: delivery.channel,
-            address_hash: delivery.address_hash.clone(),
-            address_mask: delivery.address_mask.clone(),
+            channel: address.channel,
+            address_hash: address.hash,
+            address_mask: address.mask,
             kind,
             category: None,
             brand: None,
@@ -132,9 +124,37 @@ impl SuppressionEntry {
             sender: None,
             since: now,
             until: None,
-            origin: delivery.id.to_string(),
+            origin,
             note: None,
+            people: BTreeSet::new(),
         }
+    }
+
+    /// Creates the entry for a STOP that the recipient of `sms` sent to `sender`.
+    #[must_use]
+    pub fn from_stop(sms: SmsSummary, sender: &str, now: UnixMs) -> Self {
+        let channel = ChannelKind::of_sender(sender);
+        let address = LinkedAddress { channel, hash: sms.address_hash, mask: sms.address_mask };
+        Self { sender: Some(sender.to_owned()), ..Self::new(address, SuppressionKind::Stop, sms.id.to_string(), now) }
+    }
+
+    /// Creates an entry for the address of `delivery`, caused by that delivery's outcome.
+    #[must_use]
+    pub fn from_delivery(delivery: &Delivery, kind: SuppressionKind, now: UnixMs) -> Self {
+        let hash = delivery.address_hash.clone();
+        let address = LinkedAddress { channel: delivery.channel, hash, mask: delivery.address_mask.clone() };
+        Self::new(address, kind, delivery.id.to_string(), now)
+    }
+
+    #[must_use]
+    pub fn belongs_to_address(&self) -> bool {
+        self.people.is_empty() || self.people.contains(UNKNOWN_PERSON)
+    }
+
+    /// Whether this is an unsubscribe that goes with the person to their other addresses.
+    #[must_use]
+    pub fn follows(&self, person_hash: &str) -> bool {
+        self.kind == SuppressionKind::Unsubscribe && (self.belongs_to_address() || self.people.contains(person_hash))
     }
 
     #[must_use]
@@ -313,6 +333,7 @@ mod tests {
             until: None,
             origin: "key_1".into(),
             note: None,
+            people: Default::default(),
         };
         let id = entry.id(&owner);
         // Golden value: changing it would orphan every stored entry.

@@ -59,34 +59,6 @@ impl PreferenceService {
         Ok(Holder { id, consent })
     }
 
-    /// Call this before one recipient's consent lifts `unsubscribes` from their email address. It turns the category off
-    /// for everyone else there who has unsubscribed with a link of their own, because that consent is not theirs.
-    pub(super) async fn keep_other_holders_unsubscribed(
-        &self,
-        scope: &PreferenceScope,
-        category: &str,
-        unsubscribes: &[SuppressionEntry],
-    ) -> Result<()> {
-        let Some(mailbox) = self.load_profile(scope).await?.email else { return Ok(()) };
-        let ids = holders_of(&*self.recipients, &scope.owner, &[&mailbox.email.0]).await?.concat();
-        for id in ids.into_iter().filter(|id| Some(id) != scope.recipient.as_ref()) {
-            let retained = self.retained(&RecipientRef { owner: scope.owner.clone(), recipient: id.clone() }).await?;
-            if unsubscribes.iter().any(|entry| retained.address_hashes.contains(&entry.address_hash)) {
-                let scope = PreferenceScope {
-                    owner: scope.owner.clone(),
-                    recipient: Some(id),
-                    workspace: scope.workspace.clone(),
-                    plain_brand: scope.plain_brand.clone(),
-                    address: None,
-                };
-                let snapshot = self.snapshot(&scope).await?;
-                let turn_off = |stored: &mut _| snapshot.set_switch(stored, category, &[ChannelKind::Email], false);
-                self.change(&scope, SET_ON_PREFERENCES_PAGE, turn_off).await?;
-            }
-        }
-        Ok(())
-    }
-
     /// Turns this email on for each holder, if their opt-outs stop it.
     pub(super) async fn resubscribe_holders(
         &self,

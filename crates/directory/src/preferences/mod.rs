@@ -3,6 +3,7 @@
 mod block;
 pub mod effective;
 mod holders;
+mod ownership;
 pub mod pages;
 pub mod refusals;
 pub mod request;

@@ -5,10 +5,9 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
-use belfry_core::ports::suppressions::{Addressee, SuppressionEntry};
+use belfry_core::ports::suppressions::Addressee;
 use belfry_domain::ChannelKind;
 use belfry_domain::preferences::Preferences;
-use belfry_domain::suppression::SuppressionKind;
 use belfry_request::address;
 use futures::future::try_join_all;
 
@@ -40,8 +39,8 @@ impl PreferenceService {
         }))
     }
 
-    /// Makes the unsubscribes of an email address apply to the recipient at every other address.
-    pub async fn follow_unsubscribes(&self, recipient: &RecipientRef, address_hash: &str) -> Result<()> {
+    /// Makes the recipient's unsubscribes at an email address apply at every other address.
+    pub(super) async fn follow_unsubscribes(&self, recipient: &RecipientRef, address_hash: &str) -> Result<()> {
         let add_address = |RetainedOptOuts { address_hashes, .. }: &mut RetainedOptOuts| {
             address_hashes.retain(|hash| hash != address_hash);
             address_hashes.push(address_hash.to_owned());
@@ -65,8 +64,6 @@ impl PreferenceService {
         }
         for batch in old_addresses.chunks(MAX_BATCH_ITEMS) {
             let now = self.platform.clock.now();
-            let follows =
-                |entry: &SuppressionEntry| entry.kind == SuppressionKind::Unsubscribe && !entry.is_expired(now);
             let addressees = Vec::from_iter(batch.iter().map(|(_, hash)| Addressee {
                 owner: owner.clone(),
                 channel: ChannelKind::Email,
@@ -75,7 +72,8 @@ impl PreferenceService {
             let mut writes = Vec::new();
             for ((recipient, hash), entries) in batch.iter().zip(self.suppressions.find_suppressions(addressees).await)
             {
-                if entries?.iter().any(follows) {
+                let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
+                if entries?.iter().any(|entry| entry.follows(&person) && !entry.is_expired(now)) {
                     writes.push(self.follow_unsubscribes(recipient, hash));
                 }
             }

@@ -2,12 +2,12 @@
 
 use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::policy::defaults::LoadedDefaults;
+use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::suppressions::{Addressee, SuppressionEntry};
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::Preferences;
 use belfry_domain::subject::CallSubject;
-use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
 
@@ -83,8 +83,13 @@ impl PreferenceService {
                 suppressions.extend(entries?);
             }
         }
-        suppressions.retain(|entry| entry.kind == SuppressionKind::Unsubscribe || is_current(&entry.address_hash));
+        let person = self.person_hash(scope).unwrap_or_default();
+        suppressions.retain(|entry| entry.follows(&person) || is_current(&entry.address_hash));
         Ok(suppressions)
+    }
+
+    pub(super) fn person_hash(&self, scope: &PreferenceScope) -> Option<String> {
+        Some(RetainedOptOuts::person_hash(&self.platform.secret, &scope.recipient_ref()?))
     }
 
     pub(super) async fn load_profile(&self, scope: &PreferenceScope) -> Result<Profile> {

@@ -14,7 +14,8 @@ use belfry_domain::suppression::{Resubscription, SuppressionKind};
 
 use super::snapshot::Snapshot;
 use super::{ChangeOutcome, PreferenceScope, PreferenceService, Result};
-use crate::suppressions::{update_entry, write_or_widen};
+use crate::recipients::guests::is_guest;
+use crate::suppressions::update_entry;
 
 /// Maximum number of exceptions to one unsubscribe. Beyond it, the oldest is unsubscribed again.
 const MAX_EXCEPTIONS: usize = 256;
@@ -73,9 +74,6 @@ impl PreferenceService {
                 return Ok(outcome);
             }
         }
-        if channel == ChannelKind::Email && !entries.is_empty() {
-            self.keep_other_holders_unsubscribed(scope, kind.category, &entries).await?;
-        }
         let store = &self.suppressions;
         let covers_others = snapshot.has_categories(kind.category);
         let exception = Resubscription { category: kind.category.to_owned(), brand: scope.workspace.clone() };
@@ -85,6 +83,7 @@ impl PreferenceService {
             entry.except.drain(..entry.except.len().saturating_sub(MAX_EXCEPTIONS));
         };
         for entry in entries {
+            self.keep_others_unsubscribed(scope, &entry).await?;
             let is_within_scope = entry.brand.is_some() || scope.workspace.is_none();
             if entry.category.as_deref() == Some(kind.category) && is_within_scope && !covers_others {
                 store.remove_suppression(&scope.owner, entry.id(&scope.owner)).await?;
@@ -101,6 +100,7 @@ impl PreferenceService {
         let actor = SET_ON_PREFERENCES_PAGE;
         let consent = self.new_consent(actor, entry.channel, entry.brand.as_deref(), category);
         self.change(scope, actor, |stored| add_consent(stored, &consent)).await?;
+        self.keep_others_unsubscribed(scope, entry).await?;
         self.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
     }
 
@@ -121,27 +121,15 @@ impl PreferenceService {
         brand: Option<&str>,
         category: Option<&str>,
     ) -> Result<()> {
+        let origin = SET_ON_PREFERENCES_PAGE.to_owned();
         let entry = SuppressionEntry {
-            channel: address.channel,
-            address_hash: address.hash.clone(),
-            address_mask: address.mask.clone(),
-            kind: SuppressionKind::Unsubscribe,
             category: category.map(str::to_owned),
             brand: brand.map(str::to_owned),
-            except: Vec::new(),
-            sender: None,
-            since: self.platform.clock.now(),
-            until: None,
-            origin: SET_ON_PREFERENCES_PAGE.to_owned(),
-            note: None,
+            ..SuppressionEntry::new(address.clone(), SuppressionKind::Unsubscribe, origin, self.platform.clock.now())
         };
-        match write_or_widen(&*self.suppressions, &scope.owner, entry, OnConflict::Replace).await? {
-            PutSuppressionResult::Stored(_) => match scope.recipient_ref() {
-                Some(recipient) if address.channel == ChannelKind::Email => {
-                    self.follow_unsubscribes(&recipient, &address.hash).await
-                }
-                _ => Ok(()),
-            },
+        let maker = scope.recipient_ref().filter(|maker| !is_guest(&maker.recipient));
+        match self.store_suppression(&scope.owner, entry, maker.as_ref(), OnConflict::Replace).await? {
+            PutSuppressionResult::Stored(_) => Ok(()),
             PutSuppressionResult::TooMany => {
                 Err(StoreError::Unavailable("the address has reached its limit of suppressions".into()))
             }

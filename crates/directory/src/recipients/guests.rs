@@ -7,6 +7,8 @@ use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_core::store_deadline;
+use belfry_domain::notification::GUEST_ID_PREFIX;
+pub use belfry_domain::notification::is_guest;
 use belfry_domain::{ChannelKind, hex};
 use belfry_request::address;
 use belfry_request::fields::Problems;
@@ -23,7 +25,6 @@ use super::holders::holders_of;
 use super::patch::ProfilePatch;
 use super::request::{InlineRecipient, id_or_recipient, patch_schema};
 
-const ID_PREFIX: &str = "belfry:guest:";
 /// Starts the ids of the recipients that stand for dashboard users in test triggers.
 pub const TEST_RECIPIENT_PREFIX: &str = "belfry-test:";
 /// Bounds the work for an address that many profiles share, which names no single person.
@@ -47,11 +48,6 @@ fn member_schema(components: &mut Components) -> SchemaOrRef {
 }
 
 #[must_use]
-pub fn is_guest(id: &str) -> bool {
-    id.starts_with(ID_PREFIX)
-}
-
-#[must_use]
 pub fn is_test_recipient(id: &str) -> bool {
     id.starts_with(TEST_RECIPIENT_PREFIX)
 }
@@ -72,7 +68,7 @@ pub fn id_recipient_or_guest<'a>(id: Rule<impl Reader<'a, String>>) -> Rule<impl
 
 /// Returns the address in `belfry:guest:ADDRESS`.
 fn address_in(id: &str) -> Option<&str> {
-    id.strip_prefix(ID_PREFIX).filter(|rest| rest.contains('@'))
+    id.strip_prefix(GUEST_ID_PREFIX).filter(|rest| rest.contains('@'))
 }
 
 fn bare_address(email: &str) -> String {
@@ -83,7 +79,7 @@ fn bare_address(email: &str) -> String {
 fn guest_id(secret: &Secret, tenant: &str, email: &str) -> String {
     let address_hash = address::hash(secret, ChannelKind::Email, &bare_address(email));
     let hash = secret.hash(&[b"guest", tenant.as_bytes(), address_hash.as_bytes()]);
-    format!("{ID_PREFIX}{}", hex(&hash[..16]))
+    format!("{GUEST_ID_PREFIX}{}", hex(&hash[..16]))
 }
 
 impl InlineRecipient {

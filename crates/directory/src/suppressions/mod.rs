@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use belfry_core::brand::DEFAULT_BRAND;
+use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::crypto::suppression_tokens::SuppressionTokens;
 use belfry_core::message::Address;
 use belfry_core::platform::Platform;
@@ -13,6 +14,7 @@ use belfry_core::ports::suppressions::{
     self, Addressee, MAX_ENTRIES_PER_ADDRESS, OnConflict, SuppressionEntry, SuppressionEntryPage, SuppressionId,
     SuppressionLookupResult, SuppressionStore, supports_suppression,
 };
+use belfry_core::store_rules::suppressions::people_of_both;
 use belfry_domain::channel::AddressKind;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
@@ -128,7 +130,7 @@ impl SuppressionService {
         SuppressionTokens::new(&self.platform.secret, &owner.tenant)
     }
 
-    /// Stores an exported entry. If it is already stored, the later end and only the exceptions of both apply.
+    /// Stores an exported entry, as [`restore_entry`] does.
     ///
     /// # Errors
     /// As [`Self::put`].
@@ -137,25 +139,10 @@ impl SuppressionService {
         owner: &Owner,
         mut entry: SuppressionEntry,
     ) -> Result<Option<Upserted<SuppressionEntry>>, StoreError> {
-        let now = self.platform.clock.now();
-        let end = |entry: &SuppressionEntry| entry.until.unwrap_or(UnixMs(i64::MAX));
-        let existing = self.get(owner, entry.id(owner)).await?;
-        let is_new = existing.is_none();
-        if let Some(mut existing) = existing {
-            if end(&existing) >= end(&entry) {
-                let narrow = |stored: &mut SuppressionEntry| {
-                    stored.except.retain(|exception| entry.is_expired(now) || entry.except.contains(exception));
-                };
-                update_entry(&*self.store, owner, existing.clone(), narrow).await?;
-                narrow(&mut existing);
-                return Ok(Some(Upserted { value: existing, is_new }));
-            }
-            entry.except.retain(|exception| existing.is_expired(now) || existing.except.contains(exception));
+        if !entry.people.is_empty() && !self.platform.format_permits("recording who unsubscribed").await {
+            entry.people.clear();
         }
-        Ok(match self.store.write_suppression(owner, &entry, OnConflict::KeepLonger).await? {
-            suppressions::PutSuppressionResult::Stored(stored) => Some(Upserted { value: *stored, is_new }),
-            suppressions::PutSuppressionResult::TooMany => None,
-        })
+        restore_entry(&*self.store, owner, entry, self.platform.clock.now()).await
     }
 
     /// Stores a suppression set by `actor`. Returns `None` if the address already has the maximum number.
@@ -169,20 +156,13 @@ impl SuppressionService {
         new_suppression: NewSuppression,
     ) -> Result<Option<Upserted<SuppressionEntry>>, StoreError> {
         let NewSuppression { target, kind, category, brand, until, note, on_conflict } = new_suppression;
-        let entry = SuppressionEntry {
+        let address = LinkedAddress {
             channel: target.channel,
-            address_hash: address::hash(&self.platform.secret, target.channel, &target.address.0),
-            address_mask: address::mask(target.channel, &target.address),
-            kind,
-            category,
-            brand,
-            except: Vec::new(),
-            sender: None,
-            since: self.platform.clock.now(),
-            until,
-            origin: actor.to_owned(),
-            note,
+            hash: address::hash(&self.platform.secret, target.channel, &target.address.0),
+            mask: address::mask(target.channel, &target.address),
         };
+        let entry = SuppressionEntry::new(address, kind, actor.to_owned(), self.platform.clock.now());
+        let entry = SuppressionEntry { category, brand, until, note, ..entry };
         let id = entry.id(owner);
         let existing_entries = self.find(entry.addressee(owner)).await?;
         let is_new =
@@ -228,8 +208,7 @@ impl SuppressionService {
     /// # Errors
     /// As [`Self::put`].
     pub async fn get(&self, owner: &Owner, id: SuppressionId) -> Result<Option<SuppressionEntry>, StoreError> {
-        let entries = self.store.find_suppressions_by_key(vec![id.address_key]).await.pop().transpose()?;
-        Ok(entries.into_iter().flatten().find(|entry| entry.id(owner) == id))
+        get_entry(&*self.store, owner, id).await
     }
 
     /// # Errors
@@ -244,9 +223,49 @@ impl SuppressionService {
     }
 }
 
+async fn get_entry(
+    store: &dyn SuppressionStore,
+    owner: &Owner,
+    id: SuppressionId,
+) -> Result<Option<SuppressionEntry>, StoreError> {
+    let entries = store.find_suppressions_by_key(vec![id.address_key]).await.pop().transpose()?;
+    Ok(entries.into_iter().flatten().find(|entry| entry.id(owner) == id))
+}
+
+/// Stores an entry without weakening a stored one: the later end and only the exceptions of both apply. Returns `None` if
+/// the address is full.
+pub(crate) async fn restore_entry(
+    store: &dyn SuppressionStore,
+    owner: &Owner,
+    mut entry: SuppressionEntry,
+    now: UnixMs,
+) -> Result<Option<Upserted<SuppressionEntry>>, StoreError> {
+    let end = |entry: &SuppressionEntry| entry.until.unwrap_or(UnixMs(i64::MAX));
+    let existing = get_entry(store, owner, entry.id(owner)).await?;
+    let is_new = existing.is_none();
+    if let Some(mut existing) = existing {
+        if end(&existing) >= end(&entry) {
+            let narrow = |stored: &mut SuppressionEntry| {
+                if !entry.is_expired(now) {
+                    stored.except.retain(|exception| entry.except.contains(exception));
+                    stored.people = people_of_both(stored, &entry);
+                }
+            };
+            update_entry(store, owner, existing.clone(), narrow).await?;
+            narrow(&mut existing);
+            return Ok(Some(Upserted { value: existing, is_new }));
+        }
+        entry.except.retain(|exception| existing.is_expired(now) || existing.except.contains(exception));
+    }
+    Ok(match store.write_suppression(owner, &entry, OnConflict::KeepLonger).await? {
+        suppressions::PutSuppressionResult::Stored(stored) => Some(Upserted { value: *stored, is_new }),
+        suppressions::PutSuppressionResult::TooMany => None,
+    })
+}
+
 /// Stores an entry. An unsubscribe is never refused: if its address is full, it is widened to its workspace, and then
 /// to everything.
-pub async fn write_or_widen(
+pub(crate) async fn write_or_widen(
     store: &dyn SuppressionStore,
     owner: &Owner,
     mut entry: SuppressionEntry,
@@ -286,8 +305,7 @@ pub async fn update_entry(
         if store.swap_suppression(owner, &entry, &updated).await? {
             return Ok(());
         }
-        let entries = store.find_suppressions(vec![entry.addressee(owner)]).await.pop().transpose()?;
-        let Some(current) = entries.into_iter().flatten().find(|stored| stored.id(owner) == id) else { return Ok(()) };
+        let Some(current) = get_entry(store, owner, id).await? else { return Ok(()) };
         entry = current;
     }
     Err(StoreError::Unavailable("too many concurrent updates to this suppression".into()))

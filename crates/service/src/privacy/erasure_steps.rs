@@ -8,7 +8,7 @@ use belfry_core::ports::outbox::SeqRange;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::{MAX_DEAD_TOKEN_PAGE_SIZE, Recipient};
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, WriteScheduleResult};
-use belfry_core::ports::suppressions::SuppressionEntry;
+use belfry_core::ports::suppressions::{REDACTED_ADDRESS, SuppressionEntry};
 use belfry_core::store_deadline;
 use belfry_directory::suppressions::update_entry;
 use belfry_domain::Key;
@@ -25,8 +25,6 @@ use crate::replies::Reply;
 
 /// Page size when scanning the outbox for a notification's messages.
 pub(super) const OUTBOX_PAGE_SIZE: u16 = 1_000;
-/// Shown in place of the masked address of a retained suppression.
-const REDACTED_ADDRESS: &str = "…";
 
 impl ErasureStep<'_> {
     pub async fn erase_recipient(&mut self, stored_recipient: Option<Recipient>) -> Result<ErasureStage> {

@@ -12,7 +12,6 @@ use belfry_core::ports::mail_receipts::{
 };
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
-use belfry_directory::suppressions::write_or_widen;
 use belfry_domain::engagement::Engagement;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::step::StepError;
@@ -172,10 +171,6 @@ impl ReceiptService {
             ..SuppressionEntry::from_delivery(delivery, SuppressionKind::Unsubscribe, self.platform.clock.now())
         };
         self.suppress_delivery_address(delivery, &entry).await?;
-        if let Some(id) = delivery.recipient_id(&notification) {
-            let recipient = RecipientRef { owner, recipient: id.to_owned() };
-            self.preferences.follow_unsubscribes(&recipient, &delivery.address_hash).await?;
-        }
         self.record_engagement(delivery, Engagement::Unsubscribed, accepted_event).await?;
         Ok(ReceiptOutcome::Applied)
     }
@@ -277,7 +272,10 @@ impl ReceiptService {
     async fn suppress_delivery_address(&self, delivery: &Delivery, entry: &SuppressionEntry) -> Result<(), StoreError> {
         let Some(notification) = self.find_notification(delivery).await? else { return Ok(()) };
         let owner = Owner::from_notification(&notification);
-        let result = write_or_widen(&*self.suppressions, &owner, entry.clone(), OnConflict::KeepLonger).await?;
+        let maker = delivery.recipient_id(&notification).filter(|id| !belfry_domain::notification::is_guest(id));
+        let maker = maker.map(|id| RecipientRef { owner: owner.clone(), recipient: id.to_owned() });
+        let result =
+            self.preferences.store_suppression(&owner, entry.clone(), maker.as_ref(), OnConflict::KeepLonger).await?;
         if matches!(result, PutSuppressionResult::TooMany) {
             let event = ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::TooManySuppressions };
             self.platform

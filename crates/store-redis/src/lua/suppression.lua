@@ -23,12 +23,12 @@ local function has_room(since, limit)
 end
 
 -- KEYS: address, list. ARGV[2]: the field; ARGV[3]: since; ARGV[4]: until; ARGV[5]: body; ARGV[6]: a new entry needs
--- fewer than this many others; ARGV[7]: 1 to keep a stored entry that lasts longer; ARGV[8]: the value that must be
--- stored now, or empty for any. Returns the stored value, LIMIT_REACHED or STALE.
+-- fewer than this many others; ARGV[7]: 1 to keep a stored entry that lasts longer; ARGV[8]: 1 if the stored value
+-- must be ARGV[9], which is empty for none. Returns the stored value, LIMIT_REACHED or STALE.
 local function put()
   local field, since = ARGV[2], ARGV[3]
   local before = call('HGET', KEYS[1], field)
-  if ARGV[8] ~= '' and before ~= ARGV[8] then return ${reply.STALE} end
+  if ARGV[8] == '1' and (before or '') ~= ARGV[9] then return ${reply.STALE} end
   if not before and not has_room(since, tonumber(ARGV[6])) then return ${reply.LIMIT_REACHED} end
   if before and sub(before, ${suppression.UNTIL.range}) > since then
     if ARGV[7] == '1' and sub(before, ${suppression.UNTIL.range}) > ARGV[4] then return before end

@@ -24,6 +24,7 @@ on_every_store!(
     the_number_of_entries_per_address_is_limited,
     expired_entries_free_capacity,
     a_swap_replaces_only_the_expected_entry,
+    an_entry_keeps_everyone_who_made_it,
     keep_longer_retains_the_later_end_time_in_any_write_order,
     capacity_is_reserved_for_entries_without_a_category,
 );
@@ -266,4 +267,19 @@ async fn a_swap_replaces_only_the_expected_entry(h: Harness) {
     h.store.remove_suppression(&owner, stored.id(&owner)).await.unwrap();
     assert!(!h.store.swap_suppression(&owner, winner, &stored).await.unwrap());
     assert_eq!(h.find_suppressions(&email_addressee("ann")).await, []);
+}
+
+async fn an_entry_keeps_everyone_who_made_it(h: Harness) {
+    let by = |people: &[&str]| SuppressionEntry {
+        kind: SuppressionKind::Unsubscribe,
+        people: people.iter().map(ToString::to_string).collect(),
+        ..manual_suppression("home", START)
+    };
+    let (owner, entries) = (acme(), ["ann", "bob", "cy"].map(|person| by(&[person])));
+    futures::future::join_all(entries.iter().map(|entry| h.suppress(&owner, entry))).await;
+    assert_eq!(h.find_suppressions(&email_addressee("home")).await, [by(&["ann", "bob", "cy"])]);
+
+    let shorter = SuppressionEntry { until: Some(after_start(10)), ..by(&[]) };
+    h.store.write_suppression(&owner, &shorter, OnConflict::KeepLonger).await.unwrap();
+    assert_eq!(h.find_suppressions(&email_addressee("home")).await, [by(&["*", "ann", "bob", "cy"])]);
 }
