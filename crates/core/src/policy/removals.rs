@@ -47,6 +47,12 @@ impl Removals {
         self.deleted_at.is_none() && self.addresses.is_empty()
     }
 
+    /// Returns only what keeps a late write from storing the profile again, if there is any.
+    #[must_use]
+    pub fn into_sequence(self) -> Option<Self> {
+        self.deleted_sequence.map(|_| Self { addresses: BTreeMap::new(), ..self })
+    }
+
     pub fn add_address(&mut self, hash: String, now: UnixMs) {
         self.addresses.insert(hash, now);
         if self.addresses.len() > MAX_ADDRESSES

@@ -8,9 +8,13 @@ use crate::crypto::secret::Secret;
 use crate::ports::deliveries::Owner;
 use crate::ports::preferences::{Block, PreferenceRecord, RecipientRef};
 
+/// Maximum number of addresses whose unsubscribes follow one recipient.
+const MAX_HASHES: usize = 16;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetainedOptOuts {
-    /// Keyed hashes of the email addresses at which the recipient has unsubscribed, oldest first.
+    /// Keyed hashes of the email addresses at which the recipient has unsubscribed, oldest first. The record of an
+    /// address has the hashes of its blocked former holders instead.
     pub address_hashes: Vec<String>,
     /// What an erasure kept. It applies while the recipient has no preferences.
     pub preferences: Preferences,
@@ -33,11 +37,17 @@ impl RetainedOptOuts {
         Self::location_of_hash(&recipient.owner, Self::person_hash(secret, recipient))
     }
 
-    /// The name has a control character, so it is nobody's id. It can stand in for the id of a person whose hash alone is
-    /// known.
+    /// The name has a control character, so it is nobody's id. It can stand in for the id of a person whose hash alone
+    /// is known.
     #[must_use]
     pub fn location_of_hash(owner: &Owner, hash: String) -> RecipientRef {
         RecipientRef { owner: owner.clone(), recipient: hash + "\t" }
+    }
+
+    pub fn add_hash(&mut self, added: &str) {
+        self.address_hashes.retain(|hash| hash != added);
+        self.address_hashes.push(added.to_owned());
+        self.address_hashes.drain(..self.address_hashes.len().saturating_sub(MAX_HASHES));
     }
 
     #[must_use]

@@ -13,8 +13,6 @@ use futures::future::try_join_all;
 
 use super::{MAX_WRITE_ATTEMPTS, PreferenceService, Result, contention_error};
 
-/// Maximum number of addresses whose unsubscribes follow one recipient.
-const MAX_ADDRESSES: usize = 16;
 const SET_BY_ERASURE: &str = "erasure";
 
 impl PreferenceService {
@@ -41,12 +39,7 @@ impl PreferenceService {
 
     /// Makes the recipient's unsubscribes at an email address apply at every other address.
     pub(super) async fn follow_unsubscribes(&self, recipient: &RecipientRef, address_hash: &str) -> Result<()> {
-        let add_address = |RetainedOptOuts { address_hashes, .. }: &mut RetainedOptOuts| {
-            address_hashes.retain(|hash| hash != address_hash);
-            address_hashes.push(address_hash.to_owned());
-            address_hashes.drain(..address_hashes.len().saturating_sub(MAX_ADDRESSES));
-        };
-        self.update_retained(recipient, &add_address).await
+        self.update_retained(recipient, &|retained| retained.add_hash(address_hash)).await
     }
 
     /// Makes the unsubscribes of each email address that is about to leave a profile follow its recipient. Call it before

@@ -12,7 +12,7 @@ use belfry_core::records::Result;
 use belfry_domain::{ChannelKind, Delivery, Notification};
 use belfry_request::{address, phone};
 use belfry_templates::inputs::Destinations;
-use futures::future::try_join_all;
+use futures::future::{join, try_join_all};
 use serde::Deserialize;
 
 use super::RecipientService;
@@ -169,9 +169,15 @@ impl HolderSource for RecipientService {
         let mut results = vec![Ok(Vec::new()); addresses.len()];
         for (owner, indexes) in indexes_by_owner {
             let texts = Vec::from_iter(indexes.iter().map(|index| addresses[*index].address.0.as_str()));
-            let found = self.holders_of_each(owner, &texts).await;
-            for (index, holders) in indexes.into_iter().zip(found) {
-                results[index] = holders.map(without_replaced_guests);
+            let former = self.preferences.find_blocked_former_holders(owner, &texts);
+            let (current, former) = join(self.holders_of_each(owner, &texts), former).await;
+            for (index, (current, former)) in indexes.into_iter().zip(current.into_iter().zip(former)) {
+                results[index] = current.and_then(|mut ids| {
+                    if ids.iter().all(|id| is_guest(id)) {
+                        ids.extend(former?);
+                    }
+                    Ok(without_replaced_guests(ids))
+                });
             }
         }
         results

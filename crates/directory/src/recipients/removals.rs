@@ -30,7 +30,7 @@ impl RecipientService {
         self.platform.vault.replace(self.removals_key(owner, id), mark).await
     }
 
-    /// Keeps the highest sequence of a profile that is about to be deleted, after [`Self::note_deletion`].
+    /// Keeps the highest sequence of a profile that is about to be deleted or erased.
     pub(super) async fn note_deleted_sequence(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<()> {
         let Some(highest) = profile.sequences.values().copied().max() else { return Ok(()) };
         let note = |stored: &mut Option<Removals>| {
@@ -67,9 +67,10 @@ impl RecipientService {
         Ok(deleted.map(|(id, _)| id.clone()).collect())
     }
 
-    /// For an erasure, which leaves no message or broadcast row that could need them.
+    /// For an erasure, which leaves no message or broadcast row that could need the addresses. The sequence stays.
     pub async fn erase_removals(&self, owner: &Owner, id: &str) -> Result<()> {
-        self.platform.vault.replace(self.removals_key(owner, id), |stored: &mut Option<Removals>| *stored = None).await
+        let erase = |stored: &mut Option<Removals>| *stored = stored.take().and_then(Removals::into_sequence);
+        self.platform.vault.replace(self.removals_key(owner, id), erase).await
     }
 
     /// Does what must precede these writes of profiles. It reads nothing if no stored profile gains or loses an address.

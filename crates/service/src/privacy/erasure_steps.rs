@@ -54,6 +54,13 @@ impl ErasureStep<'_> {
         if let Some(recipient_id) = &self.subject.recipient {
             self.erase_name(recipient_id, stored_recipient.as_ref()).await?;
             self.erase_destinations(recipient_id).await?;
+            if let Some(stored) = &stored_recipient {
+                self.privacy
+                    .directory
+                    .recipients
+                    .retain_from_profile(&self.owner, recipient_id, &stored.profile)
+                    .await?;
+            }
             // Remove even if no recipient was found, to complete an interrupted removal.
             if !self.keeps_permanent_data {
                 self.privacy.directory.recipients.store.remove_recipient(&self.owner, recipient_id).await?;
