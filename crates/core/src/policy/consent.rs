@@ -16,7 +16,7 @@ use crate::ports::StoreError;
 use crate::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use crate::ports::preferences::{PreferenceStore, RecipientRef, SET_ON_PREFERENCES_PAGE};
 use crate::ports::suppressions::{
-    Addressee, SuppressionEntry, SuppressionStore, address_key, shared_stop_owner, supports_suppression,
+    Addressee, SuppressionEntry, SuppressionStore, address_key, shared_stop_owner, stop_exception, supports_suppression,
 };
 
 /// The consent records to look up for one delivery.
@@ -151,12 +151,15 @@ impl ConsentQuery {
     }
 
     /// `unsubscribed_hashes` are the email addresses at which the recipient has used a link of their own.
-    fn to_rule(&self, entry: &SuppressionEntry, unsubscribed_hashes: &[String]) -> Suppression {
+    fn to_rule(&self, entry: &SuppressionEntry, unsubscribed_hashes: &[String]) -> Option<Suppression> {
+        if self.phone.as_ref().is_some_and(|phone| entry.except.contains(&stop_exception(&phone.owner))) {
+            return None;
+        }
         let is_from_other_link = self.recipient.is_some()
             && self.is_email
             && entry.origin == SET_ON_PREFERENCES_PAGE
             && !unsubscribed_hashes.contains(&entry.address_hash);
-        Suppression { inheritance: is_from_other_link.then_some(Inheritance::SharedAddress), ..entry.to_rule() }
+        Some(Suppression { inheritance: is_from_other_link.then_some(Inheritance::SharedAddress), ..entry.to_rule() })
     }
 
     fn address_keys(&self) -> impl Iterator<Item = Key> {
@@ -219,6 +222,19 @@ async fn add_holders(
     }
 }
 
+/// Returns each distinct query for defaults, with the indexes of the queries that had it.
+fn take_defaults_queries(queries: &mut [ConsentQuery]) -> Vec<(DefaultsQuery, Vec<usize>)> {
+    let mut distinct: Vec<(DefaultsQuery, Vec<usize>)> = Vec::new();
+    for (index, query) in queries.iter_mut().enumerate() {
+        let Some(query) = query.defaults.take() else { continue };
+        match distinct.iter_mut().find(|(known, _)| *known == query) {
+            Some((_, indexes)) => indexes.push(index),
+            None => distinct.push((query, vec![index])),
+        }
+    }
+    distinct
+}
+
 /// Reads everything but the holders.
 async fn load_own_consent(
     sources: ConsentSources<'_>,
@@ -228,14 +244,8 @@ async fn load_own_consent(
     let mut results = vec![Ok(Consent::default()); queries.len()];
     let mut addresses = Vec::with_capacity(queries.len());
     let mut recipients = Vec::new();
-    let mut defaults_queries: Vec<(DefaultsQuery, Vec<usize>)> = Vec::new();
-    for (index, query) in queries.iter_mut().enumerate() {
-        if let Some(query) = query.defaults.take() {
-            match defaults_queries.iter_mut().find(|(known, _)| *known == query) {
-                Some((_, indexes)) => indexes.push(index),
-                None => defaults_queries.push((query, vec![index])),
-            }
-        }
+    let defaults_queries = take_defaults_queries(queries);
+    for query in queries.iter() {
         addresses.extend(query.address_keys());
         if let Some(recipient) = &query.recipient {
             recipients.push(RetainedOptOuts::location(secret, recipient));
@@ -268,9 +278,10 @@ async fn load_own_consent(
                 own.into_iter().for_each(|record| consent.preferences = record.preferences);
             });
         }
+        let to_rule = |entry: &SuppressionEntry| query.to_rule(entry, &unsubscribed_hashes);
         for lookup in address_results.by_ref().take(query.address_keys().count()) {
             merge_result(result, lookup, |consent, entries| {
-                consent.suppressions.extend(entries.iter().map(|entry| query.to_rule(entry, &unsubscribed_hashes)))
+                consent.suppressions.extend(entries.iter().filter_map(to_rule))
             });
         }
         other_addresses.extend(query.other_addresses(index, &unsubscribed_hashes, secret));

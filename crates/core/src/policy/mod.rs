@@ -171,6 +171,13 @@ impl Policy {
         self.links.pages.get(class).is_some_and(|page| page.offers_unsubscribe)
     }
 
+    /// Whether the provider of this sender may ignore a STOP, so that only Belfry enforces it.
+    #[must_use]
+    pub fn enforces_stop(&self, sender: &str) -> bool {
+        ChannelKind::of_sender(sender).spec().providers_ignore_stop
+            || self.providers.values().any(|provider| provider.adapter.may_ignore_stop(sender))
+    }
+
     /// Returns a class's admission rules.
     #[must_use]
     pub fn admission_rules(&self, class: &str) -> &AdmissionRules {

@@ -32,6 +32,9 @@ pub const fn max_entries(entry: &SuppressionEntry) -> usize {
     }
 }
 
+/// Maximum number of exceptions to one entry. Beyond it, the oldest is suppressed again.
+const MAX_EXCEPTIONS: usize = 256;
+
 /// Maximum number of entries in one page.
 pub const MAX_SUPPRESSIONS_PER_PAGE: u16 = 500;
 
@@ -42,11 +45,17 @@ pub const fn supports_suppression(channel: ChannelKind) -> bool {
     !matches!(channel.spec().address, AddressKind::Device | AddressKind::Recipient)
 }
 
-/// Returns the owner of the STOPs that hold for every tenant, because the provider may ignore them. No tenant can
-/// have its name, so none can list or remove them.
+/// Returns the owner of the STOPs that hold for every tenant. No tenant can have its name, so none can list or remove
+/// them.
 #[must_use]
 pub fn shared_stop_owner() -> Owner {
     Owner { tenant: "(senders)".into(), environment: "live".into() }
+}
+
+/// Returns the exception by which a shared STOP no longer holds for an owner. No category can have its name.
+#[must_use]
+pub fn stop_exception(owner: &Owner) -> Resubscription {
+    Resubscription { category: format!("{} {}", owner.tenant, owner.environment), brand: None }
 }
 
 /// An address on a channel, scoped to one owner (tenant and environment).
@@ -98,8 +107,8 @@ pub struct SuppressionEntry {
     /// Free-text note from an operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// Who made an unsubscribe, by their [hashes](crate::policy::retained::RetainedOptOuts::person_hash). Empty, or with
-    /// [`UNKNOWN_PERSON`], if nobody knows. Needs store format 0.8.
+    /// Who made an unsubscribe, by their [hashes](crate::policy::retained::RetainedOptOuts::person_hash). Empty, or
+    /// with [`UNKNOWN_PERSON`], if nobody knows. Needs store format 0.8.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub people: BTreeSet<String>,
 }
@@ -144,6 +153,12 @@ impl SuppressionEntry {
         let hash = delivery.address_hash.clone();
         let address = LinkedAddress { channel: delivery.channel, hash, mask: delivery.address_mask.clone() };
         Self::new(address, kind, delivery.id.to_string(), now)
+    }
+
+    pub fn add_exception(&mut self, exception: &Resubscription) {
+        self.except.retain(|other| other != exception);
+        self.except.push(exception.clone());
+        self.except.drain(..self.except.len().saturating_sub(MAX_EXCEPTIONS));
     }
 
     #[must_use]

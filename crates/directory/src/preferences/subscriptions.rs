@@ -17,8 +17,6 @@ use super::{ChangeOutcome, PreferenceScope, PreferenceService, Result};
 use crate::recipients::guests::is_guest;
 use crate::suppressions::update_entry;
 
-/// Maximum number of exceptions to one unsubscribe. Beyond it, the oldest is unsubscribed again.
-const MAX_EXCEPTIONS: usize = 256;
 /// A consent that is repeated within this time, as when one click lifts two unsubscribes, is recorded once.
 const REPEAT_WINDOW: Duration = Duration::from_secs(60);
 /// The category of a consent to everything.
@@ -77,18 +75,13 @@ impl PreferenceService {
         let store = &self.suppressions;
         let covers_others = snapshot.has_categories(kind.category);
         let exception = Resubscription { category: kind.category.to_owned(), brand: scope.workspace.clone() };
-        let add_exception = |entry: &mut SuppressionEntry| {
-            entry.except.retain(|other| *other != exception);
-            entry.except.push(exception.clone());
-            entry.except.drain(..entry.except.len().saturating_sub(MAX_EXCEPTIONS));
-        };
         for entry in entries {
             self.keep_others_unsubscribed(scope, &entry).await?;
             let is_within_scope = entry.brand.is_some() || scope.workspace.is_none();
             if entry.category.as_deref() == Some(kind.category) && is_within_scope && !covers_others {
                 store.remove_suppression(&scope.owner, entry.id(&scope.owner)).await?;
             } else {
-                update_entry(&**store, &scope.owner, entry, add_exception).await?;
+                update_entry(&**store, &scope.owner, entry, |entry| entry.add_exception(&exception)).await?;
             }
         }
         Ok(ChangeOutcome::Updated)

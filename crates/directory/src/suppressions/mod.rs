@@ -12,7 +12,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{
     self, Addressee, MAX_ENTRIES_PER_ADDRESS, OnConflict, SuppressionEntry, SuppressionEntryPage, SuppressionId,
-    SuppressionLookupResult, SuppressionStore, supports_suppression,
+    SuppressionLookupResult, SuppressionStore, shared_stop_owner, stop_exception, supports_suppression,
 };
 use belfry_core::store_rules::suppressions::people_of_both;
 use belfry_domain::channel::AddressKind;
@@ -199,9 +199,19 @@ impl SuppressionService {
         Ok(active_entries)
     }
 
+    /// Removes a suppression. A STOP that only Belfry enforces still holds, until the person replies START.
+    ///
     /// # Errors
     /// As [`Self::put`].
     pub async fn lift(&self, owner: &Owner, id: SuppressionId) -> Result<(), StoreError> {
+        // An entry that cannot be read is removed too.
+        if let Some(entry) = self.get(owner, id).await.or_else(absent_if_unreadable)?
+            && entry.sender.as_ref().is_some_and(|sender| !(self.platform.policy)().enforces_stop(sender))
+            && let Some(shared) = self.get(&shared_stop_owner(), entry.id(&shared_stop_owner())).await?
+        {
+            let exception = stop_exception(owner);
+            update_entry(&*self.store, &shared_stop_owner(), shared, |stop| stop.add_exception(&exception)).await?;
+        }
         self.store.remove_suppression(owner, id).await
     }
 
@@ -223,6 +233,10 @@ impl SuppressionService {
     }
 }
 
+fn absent_if_unreadable<T>(error: StoreError) -> Result<Option<T>, StoreError> {
+    if matches!(error, StoreError::Unavailable(_)) { Err(error) } else { Ok(None) }
+}
+
 async fn get_entry(
     store: &dyn SuppressionStore,
     owner: &Owner,
@@ -232,8 +246,8 @@ async fn get_entry(
     Ok(entries.into_iter().flatten().find(|entry| entry.id(owner) == id))
 }
 
-/// Stores an entry without weakening a stored one: the later end and only the exceptions of both apply. Returns `None` if
-/// the address is full.
+/// Stores an entry without weakening a stored one: the later end and only the exceptions of both apply. Returns `None`
+/// if the address is full.
 pub(crate) async fn restore_entry(
     store: &dyn SuppressionStore,
     owner: &Owner,

@@ -21,7 +21,7 @@ use belfry_core::ports::callback::InboundMessage;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner, SmsSummary};
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::due::Work;
-use belfry_core::ports::suppressions::{Addressee, SuppressionLookupResult, shared_stop_owner};
+use belfry_core::ports::suppressions::{Addressee, REDACTED_ADDRESS, SuppressionLookupResult, shared_stop_owner};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::{ChannelKind, DeliveryId, Key, UnixMs};
@@ -172,19 +172,11 @@ impl OptOutService {
         let mut spellings = address::all_hashes(secret, ChannelKind::Sms, &number.0);
         // An Argentine reply has the mobile prefix, even if the message went to the number without it.
         if let Some(national) = number.0.strip_prefix("+549")
-            && senders.iter().any(|sender| self.is_enforced_by_belfry(sender))
+            && senders.iter().any(|sender| (self.receipts.platform.policy)().enforces_stop(sender))
         {
             spellings.push(address::hash(secret, ChannelKind::Sms, &format!("+54{national}")));
         }
         HashedNumber { hash: address::hash(secret, ChannelKind::Sms, &number.0), spellings }
-    }
-
-    fn is_enforced_by_belfry(&self, sender: &str) -> bool {
-        ChannelKind::of_sender(sender).spec().providers_ignore_stop
-            || (self.receipts.platform.policy)()
-                .providers
-                .values()
-                .any(|provider| provider.adapter.may_ignore_stop(sender))
     }
 
     /// Returns the keyword that was written last, counting this reply. A STOP wins a tie.
@@ -327,18 +319,17 @@ impl OptOutService {
         }
     }
 
-    /// Suppresses the number only for the owners that have messaged it. Other owners must not learn of the STOP; they
-    /// find out only if they send to the number and the provider, or the shared suppression, rejects it. One owner's
-    /// failure does not stop the others' writes.
+    /// Suppresses the number for everyone, and lists that only for the owners that have messaged it. Other owners find
+    /// out only if they send to the number. One owner's failure does not stop the others' writes.
     async fn apply_stop(&self, address_hash: &str, senders: &[String]) -> Result<()> {
         if senders.is_empty() {
             return Ok(());
         }
-        for sender in senders.iter().filter(|sender| self.is_enforced_by_belfry(sender)) {
+        for sender in senders {
             let summary = SmsSummary {
                 id: DeliveryId(document_key(address_hash)),
                 address_hash: address_hash.to_owned(),
-                address_mask: "…".into(),
+                address_mask: REDACTED_ADDRESS.into(),
                 created_at: self.receipts.platform.clock.now(),
             };
             self.receipts.store_stop(&shared_stop_owner(), summary, sender).await?;
