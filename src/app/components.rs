@@ -333,6 +333,7 @@ impl AppComponents {
     ) -> Result<Engine, StoreError> {
         let secret = Secret::new(&self.stores.installation.get_or_init_secret(generate_secret()).await?);
         let deps = belfry_engine::EngineDeps {
+            format: self.format.clone(),
             deliveries: self.stores.deliveries.clone(),
             vault: Some(self.vault.clone()),
             loss_gate: self.stores.loss_gate.clone(),

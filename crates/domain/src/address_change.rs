@@ -50,6 +50,15 @@ impl fmt::Debug for NewAddress {
     }
 }
 
+/// An address that an earlier send may have reached, before the delivery followed the profile.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerAddress {
+    pub hash: String,
+    pub mask: String,
+    /// The last send that had this address.
+    pub until_send: u32,
+}
+
 /// Everything that a delivery stores before its first call to a new address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddressChange {
@@ -58,6 +67,8 @@ pub struct AddressChange {
     pub address_mask: String,
     pub content_hash: String,
     pub lane: Lane,
+    /// Whether the store's format has [`FormerAddress`].
+    pub keeps_former_address: bool,
 }
 
 impl Delivery {
@@ -87,8 +98,27 @@ impl Delivery {
         Some(self.new_address.as_ref()?.address.as_deref().unwrap_or(&self.address_mask))
     }
 
+    /// Returns the hash and the mask of the address that a send went to.
+    #[must_use]
+    pub fn address_of_send(&self, send: u32) -> (&str, &str) {
+        let former = self.former_addresses.iter().find(|former| send <= former.until_send);
+        former.map_or((&self.address_hash, &self.address_mask), |former| (&former.hash, &former.mask))
+    }
+
+    /// Returns the hashes of the addresses by which a search finds the delivery. A device's is that of its first token.
+    pub fn searchable_addresses(&self) -> impl Iterator<Item = &str> {
+        let current = self.original_address_hash.as_ref().unwrap_or(&self.address_hash);
+        [current].into_iter().chain(self.former_addresses.iter().map(|former| &former.hash)).map(String::as_str)
+    }
+
     /// Applies a change without any check. Only [`crate::step`] may store the result.
     pub fn apply_address_change(&mut self, change: AddressChange) {
+        let until_send = self.send - 1;
+        let has_had_send = until_send > self.former_addresses.last().map_or(0, |former| former.until_send);
+        if change.keeps_former_address && has_had_send && change.address_hash != self.address_hash {
+            let (hash, mask) = (self.address_hash.clone(), self.address_mask.clone());
+            self.former_addresses.push(FormerAddress { hash, mask, until_send });
+        }
         self.new_address = Some(Box::new(change.new_address));
         self.address_hash = change.address_hash;
         self.address_mask = change.address_mask;

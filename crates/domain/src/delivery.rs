@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
-use crate::address_change::NewAddress;
+use crate::address_change::{FormerAddress, NewAddress};
 use crate::channel::ChannelKind;
 use crate::device::{DEVICE_SLOT_PREFIX, DeviceApp};
 use crate::digest::DigestMembership;
@@ -70,6 +70,9 @@ pub struct ManualResolution {
 /// nonce, lease) is stored separately and belongs to the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivery {
+    /// Oldest first, at most one for each send. It must stay the first field, by which SQLite's index finds it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_addresses: Vec<FormerAddress>,
     pub id: DeliveryId,
     pub notification: NotificationId,
     pub channel: ChannelKind,
@@ -157,7 +160,7 @@ pub struct Delivery {
     /// When the email address or phone number was read from the recipient's profile. Absent if the request had it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile_read_at: Option<UnixMs>,
-    /// Set once the delivery has followed the profile. From then on, search finds it by the new address.
+    /// Set once the delivery has followed the profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new_address: Option<Box<NewAddress>>,
     /// App and environment of the target device, if the device specifies them.
@@ -267,6 +270,7 @@ impl Delivery {
             original_address_hash: None,
             profile_read_at: None,
             new_address: None,
+            former_addresses: Vec::new(),
             device: plan.device,
             last_reason: None,
             suppressed_at_accept: None,

@@ -68,7 +68,7 @@ impl Terms {
                 terms.keys.push(sms_key(&delivery.address_hash));
             }
             terms.add_key("provider_ref", delivery.provider_ref.as_deref());
-            terms.add_key("address", delivery.original_address_hash.as_deref().or(Some(&delivery.address_hash)));
+            delivery.searchable_addresses().for_each(|hash| terms.add_key("address", Some(hash)));
             terms.add_cached_attribute(cache, "channel", Some(delivery.channel.name()));
             terms.add_cached_attribute(cache, "provider", Some(&delivery.lane.provider));
         }

@@ -123,7 +123,14 @@ impl ReadQueries<'_> {
             if let Some((sql, id)) = external_id_filters.iter().find_map(|(sql, id)| Some((*sql, id.as_ref()?))) {
                 return query_by_key(sql, rows::external_id_key(id));
             } else if let Some(hash) = &query.address_hash {
-                return query_by_key(sql::BY_ADDRESS, address_key(hash));
+                let mut seqs: Vec<i64> = query_by_key(sql::BY_ADDRESS, address_key(hash))?;
+                let mut statement = self.conn.prepare_cached(sql::BY_FORMER_ADDRESS)?;
+                for seq in statement.query_map(rusqlite::params![hash, before_seq, limit], |row| row.get(0))? {
+                    seqs.push(seq?);
+                }
+                seqs.sort_unstable_by(|left, right| right.cmp(left));
+                seqs.truncate(MAX_SCANNED_RECORDS);
+                return Ok(seqs);
             } else if let Some(recipient) = &query.recipient {
                 return query_by_key(sql::BY_RECIPIENT, address_key(&recipient.hash));
             } else if let Some(reference) = &query.reference {

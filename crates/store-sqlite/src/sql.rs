@@ -138,6 +138,9 @@ statements! {
         AND state IN ('parked', 'unknown', 'failed', 'bounced') AND seq < ?2 ORDER BY seq DESC LIMIT ?3";
     BY_ADDRESS = "SELECT seq / 4096 FROM deliveries WHERE address = ?1 AND seq < ?2 * 4096
         ORDER BY seq DESC LIMIT ?3";
+    // Only a message that was sent again to another address has a former one, so they are few.
+    BY_FORMER_ADDRESS = "SELECT seq / 4096 FROM deliveries INDEXED BY readdressed
+        WHERE body GLOB '{\"former_addresses*' AND instr(body, ?1) AND seq < ?2 * 4096 ORDER BY seq DESC LIMIT ?3";
     OWNERS_OF_ADDRESS = "SELECT n.owner, n.seq FROM deliveries d JOIN notifications n ON n.seq = d.seq / 4096
         WHERE d.address = ?1 ORDER BY d.seq DESC";
     BY_RECIPIENT = "SELECT seq FROM notifications WHERE recipient = ?1 AND seq < ?2 ORDER BY seq DESC LIMIT ?3";

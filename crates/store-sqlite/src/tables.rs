@@ -44,6 +44,7 @@ CREATE INDEX IF NOT EXISTS by_workflow ON notifications (owner, json_extract(bod
   WHERE json_valid(body) AND json_extract(body, '$.workflow.name') IS NOT NULL;
 CREATE INDEX IF NOT EXISTS by_template ON notifications (owner, json_extract(body, '$.template.name'))
   WHERE json_valid(body) AND json_extract(body, '$.template.name') IS NOT NULL;
+CREATE INDEX IF NOT EXISTS readdressed ON deliveries (seq) WHERE body GLOB '{\"former_addresses*';
 CREATE INDEX IF NOT EXISTS profile_emails ON profiles (owner,
   CASE WHEN json_extract(body, '$.email.email') GLOB '*[^ -~]*' THEN '?'
   ELSE lower(json_extract(body, '$.email.email')) END, recipient) WHERE json_valid(body);

@@ -11,6 +11,7 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
 use belfry_core::ports::schedules::Schedule;
+use belfry_core::store_format::FormatGate;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::StopRequest;
@@ -264,6 +265,7 @@ impl SimRun {
         let (receipt_tx, receipt_rx) = mpsc::channel(64);
         let policy = self.policy(node, &receipt_tx);
         let mut deps = EngineDeps {
+            format: FormatGate::current(),
             deliveries: self.start_history(faulty_store.clone()),
             loss_gate: Arc::default(),
             vault: None,

@@ -57,10 +57,9 @@ impl SearchQuery {
                 .provider
                 .as_ref()
                 .is_none_or(|provider| record.deliveries.iter().any(|delivery| delivery.lane.provider == *provider))
-            && self
-                .address_hash
-                .as_ref()
-                .is_none_or(|hash| record.deliveries.iter().any(|delivery| address_hash_at_accept(delivery) == hash))
+            && self.address_hash.as_ref().is_none_or(|hash| {
+                record.deliveries.iter().flat_map(Delivery::searchable_addresses).any(|own| own == hash)
+            })
     }
 
     /// Whether a notification matches the filters that do not involve deliveries.
@@ -115,7 +114,7 @@ impl SearchQuery {
 }
 
 /// Returns the address hash that a delivery was accepted with, even if its device's token has changed since. A delivery
-/// that has followed a profile counts as accepted with its new address.
+/// that has followed a profile counts as accepted with its latest address.
 #[must_use]
 pub fn address_hash_at_accept(delivery: &Delivery) -> &str {
     delivery.original_address_hash.as_ref().unwrap_or(&delivery.address_hash)

@@ -115,11 +115,7 @@ impl AddressHashes {
     fn subject_deliveries<'r>(&self, subject: &DataSubject, record: &'r NotificationRecord) -> Vec<&'r Delivery> {
         let goes_to_subject = |delivery: &&Delivery| {
             let recipient_id = delivery.recipient_id(&record.notification);
-            self.identifies_subject(
-                subject,
-                recipient_id,
-                delivery.original_address_hash.as_ref().unwrap_or(&delivery.address_hash),
-            )
+            delivery.searchable_addresses().any(|hash| self.identifies_subject(subject, recipient_id, hash))
         };
         record.deliveries.iter().filter(goes_to_subject).collect()
     }

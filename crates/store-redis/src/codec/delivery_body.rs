@@ -9,7 +9,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use belfry_domain::action::{Action, ActionRequest};
-use belfry_domain::address_change::NewAddress;
+use belfry_domain::address_change::{FormerAddress, NewAddress};
 use belfry_domain::delivery::{ManualResolution, StopRequest};
 use belfry_domain::device::DeviceApp;
 use belfry_domain::digest::{DigestMembership, DigestSlot};
@@ -115,6 +115,9 @@ struct StoredDelivery<'a> {
     profile_age: Option<i64>,
     #[b(41)]
     new_address: Option<StoredNewAddress<'a>>,
+    /// Each one's hash, mask and last send.
+    #[b(42)]
+    former_addresses: Option<Vec<(Hex<'a>, &'a str, u32)>>,
 }
 
 #[derive(Encode, Decode)]
@@ -328,6 +331,10 @@ pub fn encode_delivery_body(delivery: &Delivery, out: &mut Vec<u8>) {
         profile_age: delivery.profile_read_at.map(|at| delivery.created_at.0.wrapping_sub(at.0)),
         new_address: (delivery.new_address.as_deref())
             .map(|new| StoredNewAddress { address: new.address.as_deref(), link_token: new.link_token.as_deref() }),
+        former_addresses: (!delivery.former_addresses.is_empty()).then(|| {
+            let addresses = delivery.former_addresses.iter();
+            addresses.map(|former| (Hex(Cow::Borrowed(&former.hash)), &*former.mask, former.until_send)).collect()
+        }),
         stage: delivery.escalation_stage.map(StoredStage::new),
     };
     write_cbor(&stored, out);
@@ -369,6 +376,9 @@ pub fn decode_delivery_body(body: &[u8], header: DeliveryHeader) -> Result<Deliv
         new_address: stored.new_address.map(|StoredNewAddress { address, link_token }| {
             Box::new(NewAddress { address: address.map(str::to_owned), link_token: link_token.map(str::to_owned) })
         }),
+        former_addresses: (stored.former_addresses.into_iter().flatten())
+            .map(|(hash, mask, until_send)| FormerAddress { hash: hash.0.into_owned(), mask: mask.into(), until_send })
+            .collect(),
         escalation_stage: stored.stage.map(StoredStage::decode).transpose()?,
         created_at: UnixMs(stored.created_at),
         due_at: header.due_at,

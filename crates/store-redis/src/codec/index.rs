@@ -1,7 +1,7 @@
 //! Search index entries, in the format of `lua/record.lua`.
 
 use belfry_core::ports::deliveries::{Owner, PlannedNotification};
-use belfry_core::store_rules::search::{Label, address_hash_at_accept, labels_of};
+use belfry_core::store_rules::search::{Label, labels_of};
 use belfry_domain::Delivery;
 use belfry_domain::delivery::StateName;
 
@@ -120,8 +120,8 @@ pub fn index_entries(new_notification: &PlannedNotification) -> (u64, Vec<u8>) {
     for (label, value) in labels_of(notification) {
         entries.push(encode_index_entry(IndexKind::Label(label), label_hash(owner_hash, value)));
     }
-    for delivery in &new_notification.deliveries {
-        let entry = entry_for(IndexKind::Address, address_hash_at_accept(delivery));
+    for hash in new_notification.deliveries.iter().flat_map(Delivery::searchable_addresses) {
+        let entry = entry_for(IndexKind::Address, hash);
         if !entries.contains(&entry) {
             entries.push(entry);
         }

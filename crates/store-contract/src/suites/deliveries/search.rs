@@ -1,6 +1,6 @@
 use belfry_core::ports::deliveries::{Owner, SettleRequest, WriteResult};
 use belfry_core::ports::search::SearchQuery;
-use belfry_domain::address_change::NewAddress;
+use belfry_domain::address_change::{FormerAddress, NewAddress};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::{ChannelKind, NotificationId, RunId, State, UnixMs};
@@ -19,6 +19,7 @@ on_every_record_store!(
     a_recipient_filter_finds_that_recipients_notifications,
     search_uses_the_address_at_accept_even_if_it_changes,
     a_delivery_that_has_followed_a_profile_is_found_by_its_new_address,
+    a_delivery_is_found_by_every_address_that_it_went_to,
     a_phone_number_finds_an_sms_that_has_followed_a_profile,
     the_state_filter_uses_the_state_of_the_notification,
     search_never_returns_another_owners_notifications,
@@ -181,6 +182,23 @@ async fn a_delivery_that_has_followed_a_profile_is_found_by_its_new_address(h: H
     h.finish_and_move(&query_all(acme())).await;
     assert_eq!(search_all(&h, by_address("new")).await, ["later", "followed"].map(notification_id));
     assert_eq!(search_all(&h, by_address("old")).await, []);
+}
+
+async fn a_delivery_is_found_by_every_address_that_it_went_to(h: Harness) {
+    h.create(as_sms(intent(&h, "k"), "old")).await;
+    let claim = h.claim_batch(claim_request(1, 1)).await.claims.remove(0);
+    let mut followed = next_revision(&claim.delivery, State::Queued);
+    followed.address_hash = "new".into();
+    followed.new_address = Some(Box::new(NewAddress { address: Some("+1".into()), link_token: None }));
+    followed.former_addresses = vec![FormerAddress { hash: "old".into(), mask: "+46…1".into(), until_send: 1 }];
+    let readdressed_for = Some(Box::new(acme()));
+    h.settle_batch(vec![SettleRequest { readdressed_for, ..SettleRequest::new(followed.clone(), claim.token) }]).await;
+    assert_eq!(h.load_delivery(&followed).await, followed);
+    for (hash, found) in [("old", 1), ("new", 1), ("other", 0)] {
+        let query = SearchQuery { address_hash: Some(hash.into()), ..query_all(acme()) };
+        assert_eq!(h.records().search(query.clone()).await.unwrap().records.len(), found, "{hash}");
+        assert_eq!(search_all(&h, query).await.len(), found, "{hash}, after it has finished");
+    }
 }
 
 /// A STOP from the new number must reach the owner.
