@@ -147,6 +147,7 @@ pub(super) fn plan_notification(
             category: submission.category,
             requested_expires_at,
             provider_test: None,
+            marks_origin: false,
             skipped_channels: submission.skipped_channels,
         },
     };

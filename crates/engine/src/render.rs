@@ -1,5 +1,6 @@
 //! Renders the message for a call from the inputs frozen at accept time.
 
+use belfry_core::crypto::mail_origin::MailOrigin;
 use belfry_core::message::{OutgoingMessage, RenderedContent, hash_with_settings};
 use belfry_core::policy::{ConfiguredProvider, Policy};
 use belfry_core::ports::StoreError;
@@ -75,6 +76,10 @@ pub(super) async fn render_message(
         delivery: delivery.id,
         send: delivery.send,
         send_key: send_key(delivery),
+        sealed_origin: (notification.marks_origin && delivery.channel == ChannelKind::Email).then(|| {
+            let secret = &engine.deps.secret;
+            MailOrigin::new(secret, notification, delivery, delivery.send).seal(secret, delivery.id, delivery.send)
+        }),
         signing_keys: Vec::new(),
         message_key: notification.message_key(delivery.send),
         created_at: notification.created_at,

@@ -73,6 +73,7 @@ pub fn intent_for(harness: &Harness, key: &str, tenant: &str, delivery_count: us
         category: None,
         requested_expires_at: None,
         provider_test: None,
+        marks_origin: false,
         skipped_channels: [].into(),
         brand: None,
     };

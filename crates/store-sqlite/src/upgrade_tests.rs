@@ -240,6 +240,7 @@ pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> PlannedNot
         category: None,
         requested_expires_at: None,
         provider_test: None,
+        marks_origin: false,
         skipped_channels: [].into(),
         brand: None,
     };

@@ -188,6 +188,7 @@ impl Intake for IntakeService {
     }
 
     async fn apply_suppressions(&self, batch: &mut [PlannedNotification]) -> Vec<Vec<TelemetryEvent>> {
+        self.mark_origins(batch).await;
         self.check_consent(batch).await.events_by_item
     }
 

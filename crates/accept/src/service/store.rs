@@ -5,7 +5,7 @@ use std::sync::Weak;
 use belfry_core::observe::AcceptTrace;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{AcceptResult, PlannedNotification};
-use belfry_domain::NotificationId;
+use belfry_domain::{ChannelKind, NotificationId};
 use belfry_request::caller::Caller;
 
 use crate::Candidate;
@@ -104,6 +104,7 @@ impl IntakeService {
         if !due_entries.is_empty() {
             Box::pin(usage.record(&caller.owner(), &due_entries)).await;
         }
+        self.mark_origins(&mut batch).await;
         let consent = self.check_consent(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;
         let mut summaries: Vec<IntentSummary> = batch
@@ -144,6 +145,19 @@ impl IntakeService {
             BatchEntry { id, intent, has_outcome: false }
         });
         Ok(entries.collect())
+    }
+
+    /// Lets emails carry their origin if a provider may send receipts for them.
+    pub(super) async fn mark_origins(&self, batch: &mut [PlannedNotification]) {
+        let has_email = |planned: &PlannedNotification| {
+            planned.deliveries.iter().any(|delivery| delivery.channel == ChannelKind::Email)
+        };
+        if batch.iter().any(has_email)
+            && (self.platform.policy)().providers.values().any(|provider| provider.adapter.mail_receipts().is_some())
+            && self.platform.format_permits("applying receipts after an email's record has expired").await
+        {
+            batch.iter_mut().for_each(|planned| planned.notification.marks_origin = has_email(planned));
+        }
     }
 
     /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise

@@ -135,6 +135,7 @@ impl AlertPlan {
             message,
             collapse_key: None,
             seen_token: None,
+            sealed_origin: None,
             signing_keys: Vec::new(),
         }
     }

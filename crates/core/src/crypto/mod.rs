@@ -4,6 +4,7 @@ pub mod actors;
 pub mod identities;
 pub mod links;
 pub mod mail_mark;
+pub mod mail_origin;
 pub mod secret;
 pub mod snapshots;
 pub mod suppression_tokens;

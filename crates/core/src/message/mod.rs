@@ -309,6 +309,8 @@ pub struct OutgoingMessage {
     pub collapse_key: Option<String>,
     /// Token with which the device can report that it displayed this delivery; included in a push payload.
     pub seen_token: Option<String>,
+    /// The [origin](crate::crypto::mail_origin) that an email carries beside its tracking mark.
+    pub sealed_origin: Option<String>,
     /// The signing keys of the registered webhook endpoint.
     pub signing_keys: Vec<crate::crypto::webhook_signing::SigningKey>,
 }

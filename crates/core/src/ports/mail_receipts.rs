@@ -40,6 +40,10 @@ pub struct RecipientStatus {
 pub struct MailReceipt {
     /// The tracking mark, whose signature has not been verified yet.
     pub mark: Option<DeliveryMark>,
+    /// The [origin](crate::crypto::mail_origin) that came with the mark. Empty if there was none.
+    pub sealed_origin: String,
+    /// Tells a new unsubscribe from the repeat of an earlier one. Empty if the provider has no such id.
+    pub event_id: String,
     /// The provider's message id.
     pub provider_ref: Option<String>,
     /// Empty if there is nothing to act on.

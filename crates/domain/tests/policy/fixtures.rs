@@ -93,6 +93,7 @@ pub(crate) fn notification(class: &Class) -> Notification {
         category: None,
         requested_expires_at: None,
         provider_test: None,
+        marks_origin: false,
         skipped_channels: [].into(),
         brand: None,
         collapse: None,

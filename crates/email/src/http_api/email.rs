@@ -1,20 +1,19 @@
 //! One copy of an email, as raw MIME or as the parts that a JSON API takes.
 
-use belfry_core::crypto::mail_mark::DeliveryMark;
 use belfry_core::message::{Address, Attachment, EmailMessage, Mailbox, OutgoingMessage};
 use belfry_domain::{Outcome, Reason, ReasonCode};
 
 use crate::address::EmailAddress;
 use crate::mime::header::{encode_unstructured, replace_control_chars};
 use crate::mime::{self, BuiltMail, MailBuildError, MailSender, MailValidationError};
-use crate::receipts::MARK_HEADER;
+use crate::receipts::tracking::Tracking;
 
 /// The copy of an email that goes to one recipient.
 pub struct ApiEmail<'a> {
     pub outgoing: &'a OutgoingMessage,
     pub mail: &'a EmailMessage,
-    /// The tracking mark: a signed id that matches the provider's events to this delivery. `None` for operator alerts.
-    pub mark: Option<DeliveryMark>,
+    /// Matches the provider's events to this delivery. `None` for operator alerts.
+    pub tracking: Option<Tracking<'a>>,
     /// The email's From, or the provider's configured sender if the email has none.
     pub from: ApiMailbox,
     /// The recipient of this copy, with the name that the email gives them in To or Cc.
@@ -64,7 +63,7 @@ impl<'a> ApiEmail<'a> {
         outgoing: &'a OutgoingMessage,
         mail: &'a EmailMessage,
         sender: &'a MailSender,
-        mark: Option<DeliveryMark>,
+        tracking: Option<Tracking<'a>>,
     ) -> Result<Self, MailValidationError> {
         mime::validate(mail)?;
         let parse = |field, mailbox: &Mailbox| ApiMailbox::parse(field, mailbox.name.as_deref(), &mailbox.email);
@@ -77,7 +76,7 @@ impl<'a> ApiEmail<'a> {
         let recipient_name = listed_recipient.and_then(|mailbox| mailbox.name.as_deref());
         let recipient = ApiMailbox::parse("address", recipient_name, &outgoing.address)?;
         let reply_to = mail.reply_to.iter().map(|mailbox| parse("reply_to", mailbox)).collect::<Result<_, _>>()?;
-        Ok(Self { outgoing, mail, mark, from, recipient, reply_to, sender })
+        Ok(Self { outgoing, mail, tracking, from, recipient, reply_to, sender })
     }
 
     /// Builds raw MIME for an API that takes the recipient separately. The tracking mark is a header, and
@@ -107,12 +106,14 @@ impl<'a> ApiEmail<'a> {
     }
 
     fn build_mime(&self, mail: &EmailMessage, provider_headers: &[(&str, String)]) -> Result<BuiltMail, Outcome> {
-        let headers: Vec<(&str, String)> = provider_headers.iter().cloned().chain(self.mark_header()).collect();
+        let headers: Vec<(&str, String)> =
+            provider_headers.iter().cloned().chain(self.tracking.map(Tracking::header)).collect();
         mime::build(mail, self.outgoing, self.sender, None, &headers).map_err(|error| build_failure_outcome(&error))
     }
 
-    fn mark_header(&self) -> Option<(&'static str, String)> {
-        self.mark.map(|mark| (MARK_HEADER, mark.to_string()))
+    /// Returns the fields that the provider is asked to repeat in its events.
+    pub fn metadata(&self) -> impl Iterator<Item = (&'static str, String)> {
+        self.tracking.into_iter().flat_map(Tracking::metadata)
     }
 
     /// Returns the Message-ID that the raw MIME form of this email would have.
@@ -152,7 +153,7 @@ impl<'a> ApiEmail<'a> {
             .iter()
             .cloned()
             .chain(mime::references_header(self.mail))
-            .chain(self.mark_header())
+            .chain(self.tracking.map(Tracking::header))
             .collect();
         let encode = |(name, value): &'a (String, String), is_raw: bool| {
             // Only a raw header may contain encoded words; in any other header, `=?` is literal text.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use belfry_core::crypto::mail_mark::{DeliveryMark, MarkKey};
+use belfry_core::crypto::mail_mark::MarkKey;
 use belfry_core::message::{Address, EmailMessage, OutgoingMessage, RenderedContent};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::mail_receipts::MailReceiptSource;
@@ -17,6 +17,7 @@ use super::email::build_failure_outcome;
 use super::{ApiEmail, EmailApi};
 use crate::mime::{MailBuildError, MailSender};
 use crate::receipts::MailReceipts;
+use crate::receipts::tracking::Tracking;
 use crate::smtp::redact::Redactions;
 
 pub(super) struct EmailApiProvider<A> {
@@ -29,8 +30,8 @@ pub(super) struct EmailApiProvider<A> {
 }
 
 impl<A: EmailApi> EmailApiProvider<A> {
-    fn tracking_mark(&self, outgoing: &OutgoingMessage) -> Option<DeliveryMark> {
-        self.mark_key.as_ref().map(|key| key.sign(outgoing.delivery, outgoing.send))
+    fn tracking<'a>(&self, outgoing: &'a OutgoingMessage) -> Option<Tracking<'a>> {
+        self.mark_key.as_ref().map(|key| Tracking::new(key, outgoing))
     }
 
     /// Calls the API. Both variants hold the attempt's outcome: `Ok` if the API responded, and `Err` otherwise.
@@ -43,7 +44,7 @@ impl<A: EmailApi> EmailApiProvider<A> {
         if let Some(problem) = self.unsupported_content(&outgoing.message, &outgoing.address) {
             return Err(Outcome::Refused { reason: Reason::with_detail(ReasonCode::ContentRefused, problem) });
         }
-        let email = ApiEmail::new(outgoing, mail, &self.sender, self.tracking_mark(outgoing))
+        let email = ApiEmail::new(outgoing, mail, &self.sender, self.tracking(outgoing))
             .map_err(|error| build_failure_outcome(&error.into()))?;
         let mut request = self.api.send_request(&email)?;
         self.api.authorize(&mut request).await?;
@@ -96,8 +97,8 @@ impl<A: EmailApi> Provider for EmailApiProvider<A> {
 
     /// Ignores the lookup filter, because the tracking mark already identifies the message.
     async fn look_up(&self, outgoing: &OutgoingMessage, _filter: &LookupFilter) -> ProviderLookup {
-        match self.tracking_mark(outgoing) {
-            Some(mark) => self.api.look_up(&self.client, &mark).await,
+        match self.tracking(outgoing) {
+            Some(tracking) => self.api.look_up(&self.client, &tracking.mark).await,
             None => ProviderLookup::Inconclusive,
         }
     }

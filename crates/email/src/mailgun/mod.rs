@@ -14,7 +14,6 @@ use http::{Request, Uri};
 
 use crate::http_api::request::{self, ApiKey};
 use crate::http_api::{ApiEmail, Checked, Classification, EmailApi, limits};
-use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 
 const MAX_MESSAGE_MIB: usize = 25;
@@ -43,8 +42,8 @@ impl EmailApi for MailgunApi {
         let mime = email.to_mime(&[])?;
         let mut form = Vec::with_capacity(mime.bytes.len() + 512);
         append_part(&mut form, "name=\"to\"", mime.to.as_str().as_bytes());
-        if let Some(mark) = email.mark {
-            append_part(&mut form, &format!("name=\"v:{MARK_METADATA_KEY}\""), mark.to_string().as_bytes());
+        for (key, value) in email.metadata() {
+            append_part(&mut form, &format!("name=\"v:{key}\""), value.as_bytes());
         }
         let disposition = "name=\"message\"; filename=\"message.eml\"\r\nContent-Type: application/octet-stream";
         append_part(&mut form, disposition, &mime.bytes);

@@ -8,7 +8,6 @@ use serde::Serialize;
 
 use crate::calendar;
 use crate::http_api::{ApiEmail, ApiMailbox, limits};
-use crate::receipts::MARK_METADATA_KEY;
 
 const MAX_MESSAGE_MIB: usize = 10;
 const FORBIDDEN_EXTENSIONS: [&str; 31] = [
@@ -72,7 +71,7 @@ impl<'a> Message<'a> {
             html_body: email.html(),
             headers: headers.into_iter().map(|(name, value)| Header { name, value }).collect(),
             attachments: email.mail.attachments.iter().map(to_file).collect(),
-            metadata: email.mark.iter().map(|mark| (MARK_METADATA_KEY, mark.to_string())).collect(),
+            metadata: email.metadata().collect(),
             message_stream,
         }
     }

@@ -17,9 +17,9 @@ use serde_json::Value;
 
 use crate::http_api::request::{self, ApiKey};
 use crate::http_api::{ApiEmail, Checked, Classification, EmailApi};
-use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 use crate::receipts::events::is_valid_provider_ref;
+use crate::receipts::tracking::MARK_METADATA_KEY;
 
 /// A `[providers.<name>]` of kind `postmark`.
 pub struct PostmarkApi {

@@ -1,16 +1,18 @@
-//! Builds the metadata header that carries the tracking mark, and whose value the provider echoes in every event.
-//! Values that the caller put in that header are preserved.
+//! Builds the metadata headers that carry the tracking mark, and whose values the provider echoes in every event.
+//! Values that the caller put in those headers are preserved.
 
 use serde_json::{Map, Value};
 
-use super::MARK_METADATA_KEY;
 use super::config::ReceiptsKind;
+use super::tracking::{METADATA_KEYS, Tracking};
 
-pub(super) fn metadata_header(
+const POSTMARK_PREFIX: &str = "X-PM-Metadata-";
+
+pub(super) fn metadata_headers(
     kind: ReceiptsKind,
-    mark: &str,
+    tracking: Tracking<'_>,
     custom_headers: &[(String, String)],
-) -> Option<(&'static str, String)> {
+) -> Vec<(String, String)> {
     let find_header = |name: &str| {
         custom_headers
             .iter()
@@ -20,28 +22,37 @@ pub(super) fn metadata_header(
     let parse_object =
         |name| find_header(name).and_then(|text| serde_json::from_str::<Map<_, _>>(text).ok()).unwrap_or_default();
     let add_mark = |mut object: Map<String, Value>| {
-        object.insert(MARK_METADATA_KEY.to_owned(), mark.into());
+        object.extend(tracking.metadata().map(|(key, value)| (key.to_owned(), value.into())));
         Value::Object(object)
     };
     match kind {
         ReceiptsKind::Ses => {
-            let (name, mark_tag) = ("X-SES-MESSAGE-TAGS", format!("{MARK_METADATA_KEY}={mark}"));
-            let tags = find_header(name).unwrap_or_default().split(',').map(str::trim);
-            let other_tags = tags.filter(|tag| !tag.is_empty() && tag.split('=').next() != Some(MARK_METADATA_KEY));
-            Some((name, other_tags.chain([mark_tag.as_str()]).collect::<Vec<_>>().join(", ")))
+            let name = "X-SES-MESSAGE-TAGS";
+            let is_other =
+                |tag: &&str| !tag.is_empty() && !METADATA_KEYS.contains(&tag.split('=').next().unwrap_or(tag));
+            let other_tags = find_header(name).unwrap_or_default().split(',').map(str::trim).filter(is_other);
+            let own_tags = tracking.metadata().map(|(key, value)| format!("{key}={value}"));
+            vec![(name.into(), Vec::from_iter(other_tags.map(str::to_owned).chain(own_tags)).join(", "))]
         }
         ReceiptsKind::Sendgrid => {
             let mut smtp_api = parse_object("X-SMTPAPI");
             let unique_args = smtp_api.get("unique_args").and_then(Value::as_object).cloned().unwrap_or_default();
             smtp_api.insert("unique_args".to_owned(), add_mark(unique_args));
-            Some(("X-SMTPAPI", to_foldable_json(&Value::Object(smtp_api))))
+            vec![("X-SMTPAPI".into(), to_foldable_json(&Value::Object(smtp_api)))]
         }
-        ReceiptsKind::Postmark => Some(("X-PM-Metadata-belfry", mark.to_owned())),
+        ReceiptsKind::Postmark => {
+            // Postmark refuses an email with too many fields, so the caller's own take the place of the origin.
+            let prefix = POSTMARK_PREFIX.to_ascii_lowercase();
+            let taken =
+                custom_headers.iter().filter(|(name, _)| name.to_ascii_lowercase().starts_with(&prefix)).count();
+            let fields = tracking.metadata().take(METADATA_KEYS.len().saturating_sub(taken).max(1));
+            fields.map(|(key, value)| (format!("{POSTMARK_PREFIX}{key}"), value)).collect()
+        }
         ReceiptsKind::Mailgun => {
-            Some(("X-Mailgun-Variables", to_foldable_json(&add_mark(parse_object("X-Mailgun-Variables")))))
+            vec![("X-Mailgun-Variables".into(), to_foldable_json(&add_mark(parse_object("X-Mailgun-Variables"))))]
         }
         // Over SMTP, Resend takes no tags. Its events list the email's headers instead.
-        ReceiptsKind::Resend | ReceiptsKind::Signed | ReceiptsKind::Mail => None,
+        ReceiptsKind::Resend | ReceiptsKind::Signed | ReceiptsKind::Mail => Vec::new(),
     }
 }
 

@@ -10,7 +10,7 @@ use belfry_domain::{Reason, ReasonCode};
 use serde_json::Value;
 
 use super::status::{BounceVerdict, classify_bounce};
-use super::{MARK_HEADER, MARK_METADATA_KEY};
+use super::tracking::{MARK_HEADER, metadata_as_header, parse_header};
 
 const MAX_PROVIDER_REF_LEN: usize = 128;
 const SES_UNSENT_SUBTYPES: [&str; 4] =
@@ -40,11 +40,12 @@ pub(crate) fn is_valid_provider_ref(id: &str) -> bool {
         && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+=".contains(&byte))
 }
 
-/// Returns the tracking mark (Belfry's signed id of the delivery) from a list of headers that have a `name` and a
-/// `value`.
-fn find_tracking_mark_header(headers: &Value) -> Option<&Value> {
+/// Returns the value of [`MARK_HEADER`], from the echoed metadata or else from a list of headers that have a `name` and
+/// a `value`.
+fn find_tracking(metadata: &Value, headers: &Value) -> String {
     let header = array_items(headers).find(|header| str_or_empty(&header["name"]).eq_ignore_ascii_case(MARK_HEADER));
-    header.map(|header| &header["value"])
+    let from_header = || header.map(|header| str_or_empty(&header["value"]).to_owned());
+    Some(metadata_as_header(metadata)).filter(|value| !value.is_empty()).or_else(from_header).unwrap_or_default()
 }
 
 /// Returns the status of an email that the provider accepted and then dropped because of the account's quota.
@@ -58,16 +59,15 @@ fn click_status(url: &Value) -> Option<MailStatus> {
 }
 
 fn build_receipt(
-    tracking_mark: &Value,
+    tracking: &str,
     provider_message_id: &Value,
     statuses: impl IntoIterator<Item = RecipientStatus>,
 ) -> MailReceipt {
     let provider_message_id = str_or_empty(provider_message_id);
     MailReceipt {
-        mark: str_or_empty(tracking_mark).parse().ok(),
         provider_ref: is_valid_provider_ref(provider_message_id).then(|| provider_message_id.to_owned()),
         statuses: statuses.into_iter().collect(),
-        is_returned_mail: false,
+        ..parse_header(tracking)
     }
 }
 
@@ -119,8 +119,7 @@ pub fn parse_ses(message: &[u8]) -> Vec<MailReceipt> {
         }
         _ => Vec::new(),
     };
-    let tracking_mark = find_tracking_mark_header(&mail["headers"]).unwrap_or(&mail["tags"][MARK_METADATA_KEY][0]);
-    vec![build_receipt(tracking_mark, &mail["messageId"], statuses)]
+    vec![build_receipt(&find_tracking(&mail["tags"], &mail["headers"]), &mail["messageId"], statuses)]
 }
 
 /// Whether this is an identity notification about a bounce or complaint that omits the email's headers, as SES does by
@@ -161,11 +160,9 @@ pub fn parse_sendgrid(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError>
         };
         // The part before the first dot is the id from the server's reply to the end of SMTP DATA.
         let provider_message_id = str_or_empty(&event["sg_message_id"]).split('.').next().into();
-        build_receipt(
-            &event[MARK_METADATA_KEY],
-            &provider_message_id,
-            status.map(|status| recipient_status(&event["email"], status)),
-        )
+        let status = status.map(|status| recipient_status(&event["email"], status));
+        let receipt = build_receipt(&metadata_as_header(event), &provider_message_id, status);
+        MailReceipt { event_id: str_or_empty(&event["sg_event_id"]).to_owned(), ..receipt }
     };
     Ok(events.iter().map(parse_event).collect())
 }
@@ -195,11 +192,9 @@ pub fn parse_postmark(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError>
         _ => None,
     };
     let recipient = event.get("Email").unwrap_or(&event["Recipient"]);
-    Ok(vec![build_receipt(
-        &event["Metadata"][MARK_METADATA_KEY],
-        &event["MessageID"],
-        status.map(|status| recipient_status(recipient, status)),
-    )])
+    let status = status.map(|status| recipient_status(recipient, status));
+    let receipt = build_receipt(&metadata_as_header(&event["Metadata"]), &event["MessageID"], status);
+    Ok(vec![MailReceipt { event_id: str_or_empty(&event["ChangedAt"]).to_owned(), ..receipt }])
 }
 
 /// Whether a subscription change is the recipient's own opt-out. Bounces and complaints have their own events.
@@ -240,12 +235,10 @@ pub fn parse_mailgun(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> 
         ("complained", ..) => Some(MailStatus::Complained),
         _ => None,
     };
+    let mail_status = mail_status.map(|mail_status| recipient_status(&event["recipient"], mail_status));
     // Mailgun has no message id other than Belfry's own Message-ID.
-    Ok(vec![build_receipt(
-        &event["user-variables"][MARK_METADATA_KEY],
-        &Value::Null,
-        mail_status.map(|mail_status| recipient_status(&event["recipient"], mail_status)),
-    )])
+    let receipt = build_receipt(&metadata_as_header(&event["user-variables"]), &Value::Null, mail_status);
+    Ok(vec![MailReceipt { event_id: str_or_empty(&event["id"]).to_owned(), ..receipt }])
 }
 
 /// Parses a Resend event.
@@ -280,10 +273,9 @@ pub fn parse_resend(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
         }
         _ => None,
     };
-    let tracking_mark = data["tags"].get(MARK_METADATA_KEY).or_else(|| find_tracking_mark_header(&data["headers"]));
     // The event's `to` only copies the To header, so the recipient is identified by the tracking mark instead.
     let status = status.map(|status| RecipientStatus { recipient: None, status });
-    Ok(vec![build_receipt(tracking_mark.unwrap_or(&Value::Null), &data["email_id"], status)])
+    Ok(vec![build_receipt(&find_tracking(&data["tags"], &data["headers"]), &data["email_id"], status)])
 }
 
 /// Like [`is_ses_auto_reply`], for the form in which Resend passes on an SES bounce.
@@ -324,7 +316,7 @@ pub fn parse_native_format(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptE
                 ));
             }
         };
-        Ok(build_receipt(&event["mark"], &event["id"], [recipient_status(&event["recipient"], status)]))
+        Ok(build_receipt(str_or_empty(&event["mark"]), &event["id"], [recipient_status(&event["recipient"], status)]))
     };
     match parse_json(body) {
         Value::Array(events) => events.iter().map(parse_event).collect(),

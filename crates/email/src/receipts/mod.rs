@@ -13,6 +13,7 @@ pub mod returned_mail;
 mod signatures;
 pub(crate) mod sns;
 mod status;
+pub mod tracking;
 
 use std::time::Duration;
 
@@ -31,12 +32,9 @@ use self::signatures::{
     StandardWebhooksVerifier,
 };
 use self::sns::SnsVerifier;
+use self::tracking::Tracking;
 use crate::address::EmailAddress;
 
-/// The header that carries the tracking mark on every message, whichever provider reports on it.
-pub(crate) const MARK_HEADER: &str = "X-Belfry-Mark";
-/// The metadata key under which a provider echoes the mark.
-pub(crate) const MARK_METADATA_KEY: &str = "belfry";
 /// Maximum length of the return path's local part, so that it fits in 64 characters together with `+` and a mark.
 const MAX_LOCAL_PART_LEN: usize = 16;
 const DEFAULT_RECEIPT_WAIT: Duration = Duration::from_secs(60);
@@ -101,16 +99,14 @@ impl MailReceipts {
     /// Returns the tracking headers, which replace any of the same names in `custom_headers`.
     pub fn tracking_headers(
         &self,
-        mark: &DeliveryMark,
+        tracking: Tracking<'_>,
         custom_headers: &[(String, String)],
-    ) -> Vec<(&'static str, String)> {
-        let mark = mark.to_string();
+    ) -> Vec<(String, String)> {
         let configuration_set = self.configuration_set.clone().map(|name| ("X-SES-CONFIGURATION-SET", name));
-        echo::metadata_header(self.kind, &mark, custom_headers)
-            .into_iter()
-            .chain(configuration_set)
-            .chain([(MARK_HEADER, mark)])
-            .collect()
+        let mut headers = echo::metadata_headers(self.kind, tracking, custom_headers);
+        headers
+            .extend(configuration_set.into_iter().chain([tracking.header()]).map(|(name, value)| (name.into(), value)));
+        headers
     }
 
     /// Returns the envelope sender for the message with this tracking mark, if a return path is configured.

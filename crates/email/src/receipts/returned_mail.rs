@@ -4,18 +4,17 @@
 
 use std::borrow::Cow;
 
-use belfry_core::crypto::mail_mark::DeliveryMark;
 use belfry_core::message::Address;
 use belfry_core::ports::mail_receipts::{MailReceipt, MailStatus, RecipientStatus};
 use mail_parser::decoders::html::html_to_text;
 use mail_parser::{MessageParser, MessagePart, MimeHeaders as _, PartType};
 use serde_json::Value;
 
-use super::MARK_HEADER;
 use super::events::parse_ses;
 use super::header_block::HeaderBlock;
 use super::notice::{Notice, NoticeOrigin, relevant_text, verdict_from_text};
 use super::status::classify_bounce;
+use super::tracking::{MARK_HEADER, parse_header};
 
 /// Maximum bytes of an email that are parsed. The report and the original's headers precede the original's body.
 pub const MAX_PARSED_BYTES: usize = 256 * 1024;
@@ -53,11 +52,14 @@ pub fn parse_returned_mail(raw: &[u8]) -> MailReceipt {
     if let Some(receipt) = parse_sns_email(&top_headers, &body) {
         return receipt;
     }
+    let attached = parse_header(original_headers.get(MARK_HEADER));
+    let quoted = find_quoted_header(&body);
     let mark = (ENVELOPE_RECIPIENT_HEADERS.iter().find_map(|name| top_headers.find_mark(name)))
-        .or_else(|| original_headers.get(MARK_HEADER).parse().ok())
+        .or(attached.mark)
         .or_else(|| feedback_fields.find_mark("original-mail-from"))
         .or_else(|| original_headers.find_mark("return-path"))
-        .or_else(|| find_quoted_mark(&body));
+        .or(quoted.mark);
+    let sealed_origin = if attached.mark.is_some() { attached.sealed_origin } else { quoted.sealed_origin };
     let origin = NoticeOrigin {
         headers: &top_headers,
         subject: mail.as_ref().and_then(|mail| mail.subject()).unwrap_or_default(),
@@ -75,7 +77,7 @@ pub fn parse_returned_mail(raw: &[u8]) -> MailReceipt {
         }
         _ => {}
     }
-    MailReceipt { mark, provider_ref: None, statuses, is_returned_mail: true }
+    MailReceipt { mark, sealed_origin, statuses, is_returned_mail: true, ..MailReceipt::default() }
 }
 
 /// Parses an SES event from an SNS subscription with the protocol `email` or `email-json`. As with any returned email,
@@ -131,9 +133,13 @@ fn body_text<'a>(parts: &'a [MessagePart<'_>]) -> Cow<'a, str> {
 }
 
 /// Finds the tracking mark in a bounce that quotes the original email's headers in its text.
-fn find_quoted_mark(body: &str) -> Option<DeliveryMark> {
-    let mut fields = body.lines().filter_map(|line| line.split_once(':'));
-    fields.find(|(name, _)| name.trim().eq_ignore_ascii_case(MARK_HEADER))?.1.trim().parse().ok()
+fn find_quoted_header(body: &str) -> MailReceipt {
+    let is_mark =
+        |line: &str| line.split_once(':').is_some_and(|(name, _)| name.trim().eq_ignore_ascii_case(MARK_HEADER));
+    let mut lines = body.lines().skip_while(|line| !is_mark(line));
+    let first_line = lines.next().and_then(|line| line.split_once(':')).map(|(_, value)| value);
+    let folded_lines = lines.take_while(|line| line.split_whitespace().count() == 1 && !line.contains(':'));
+    parse_header(&Vec::from_iter(first_line.into_iter().chain(folded_lines)).join(" "))
 }
 
 /// Parses the per-recipient blocks of a delivery status notification.

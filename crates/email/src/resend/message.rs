@@ -8,7 +8,6 @@ use serde::Serialize;
 
 use crate::calendar;
 use crate::http_api::{ApiEmail, ApiMailbox, limits};
-use crate::receipts::MARK_METADATA_KEY;
 
 /// Common media types and the file name extensions that belong to each.
 const FILE_TYPES: [(&str, &[&str]); 10] = [
@@ -75,7 +74,7 @@ impl<'a> Message<'a> {
             html: email.html(),
             headers: email.headers(&[]).into_iter().collect(),
             attachments: email.mail.attachments.iter().map(to_file).collect(),
-            tags: email.mark.iter().map(|mark| Tag { name: MARK_METADATA_KEY, value: mark.to_string() }).collect(),
+            tags: email.metadata().map(|(name, value)| Tag { name, value }).collect(),
         }
     }
 }

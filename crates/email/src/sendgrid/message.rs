@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use crate::calendar;
 use crate::http_api::{ApiEmail, ApiMailbox, limits};
-use crate::receipts::MARK_METADATA_KEY;
 
 /// Headers that SendGrid reserves, besides those that Belfry reserves too.
 const RESERVED_HEADERS: [&str; 2] = ["x-sg-id", "x-sg-eid"];
@@ -104,7 +103,7 @@ impl<'a> Message<'a> {
             content,
             headers: email.headers(&[("Message-ID", email.message_id())]).into_iter().collect(),
             attachments: email.mail.attachments.iter().map(to_file).collect(),
-            custom_args: email.mark.iter().map(|mark| (MARK_METADATA_KEY, mark.to_string())).collect(),
+            custom_args: email.metadata().collect(),
         }
     }
 }

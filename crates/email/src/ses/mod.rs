@@ -17,9 +17,9 @@ use http::{Request, Uri};
 use serde_json::{Value, json};
 
 use crate::http_api::{ApiEmail, Checked, Classification, EmailApi, limits, request};
-use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 use crate::receipts::sns::is_valid_aws_name;
+use crate::receipts::tracking::METADATA_KEYS;
 
 /// Maximum size of an email's content. SES's limit is 40 MB, which includes the headers and the line breaks of base64.
 const MAX_EMAIL_MIB: usize = 37;
@@ -55,11 +55,10 @@ impl EmailApi for SesApi {
         // `FromEmailAddress` is left out, because it would replace the From header, including its display name.
         let mut body = json!({"Destination": {"ToAddresses": [mime.to.as_str()]}});
         body["Content"]["Raw"]["Data"] = STANDARD.encode(&mime.bytes).into();
-        let mark = email.mark.map(|mark| mark.to_string());
         let tags: Vec<Value> = custom_tags(email.mail)
-            .filter(|(name, _)| *name != MARK_METADATA_KEY)
-            .chain(mark.as_deref().map(|mark| (MARK_METADATA_KEY, mark)))
+            .filter(|(name, _)| !METADATA_KEYS.contains(name))
             .map(|(name, value)| json!({"Name": name, "Value": value}))
+            .chain(email.metadata().map(|(name, value)| json!({"Name": name, "Value": value})))
             .collect();
         if !tags.is_empty() {
             body["EmailTags"] = tags.into();

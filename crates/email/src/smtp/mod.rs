@@ -41,6 +41,7 @@ use self::reply::Reply;
 use self::settings::SmtpSettings;
 use crate::domain_keys::DomainSigners;
 use crate::mime::{BuiltMail, MailBuildError, build};
+use crate::receipts::tracking::Tracking;
 
 /// A `[providers.<name>]` of kind `smtp`.
 pub struct SmtpProvider {
@@ -140,13 +141,11 @@ impl SmtpProvider {
     pub fn build(&self, outgoing: &OutgoingMessage) -> Result<BuiltMail, MailBuildError> {
         let RenderedContent::Email(mail) = &outgoing.message else { return Err(MailBuildError::NotAMail) };
         let SmtpSettings { sender, signer, receipts, idempotency, vendor, .. } = &*self.settings;
-        let tracking = receipts
-            .as_ref()
-            .zip(self.mark_key.as_ref())
-            .map(|(receipt_settings, key)| (receipt_settings, key.sign(outgoing.delivery, outgoing.send)));
-        let mut provider_headers: Vec<(&str, String)> = tracking
-            .map(|(receipt_settings, mark)| receipt_settings.tracking_headers(&mark, &mail.headers))
-            .unwrap_or_default();
+        let tracking = receipts.as_ref().zip(self.mark_key.as_ref().map(|key| Tracking::new(key, outgoing)));
+        let tracking_headers =
+            tracking.map(|(settings, tracking)| settings.tracking_headers(tracking, &mail.headers)).unwrap_or_default();
+        let mut provider_headers =
+            Vec::from_iter(tracking_headers.iter().map(|(name, value)| (&**name, value.clone())));
         provider_headers
             .extend(idempotency.as_ref().map(|config| (config.header.as_str(), outgoing.send_key.to_string())));
         provider_headers.extend(vendor.keep_message_id_header());
@@ -156,7 +155,7 @@ impl SmtpProvider {
             None => signer.as_ref().or_else(|| domain_signer(sender.address.as_str())),
         };
         let built_mail = build(mail, outgoing, sender, signer, &provider_headers)?;
-        Ok(match tracking.and_then(|(receipt_settings, mark)| receipt_settings.return_path(&mark)) {
+        Ok(match tracking.and_then(|(settings, tracking)| settings.return_path(&tracking.mark)) {
             Some(from) => BuiltMail { from, ..built_mail },
             None => built_mail,
         })

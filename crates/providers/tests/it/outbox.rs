@@ -147,6 +147,7 @@ fn outgoing_message(intent_key: &str, address: &str) -> OutgoingMessage {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: notification.message_key_v1(1),
         created_at: UnixMs(1),

@@ -1,27 +1,27 @@
 //! Applies receipts (delivery reports, bounces and complaints) for an email that a provider has accepted. Only the
 //! signed `X-Belfry-Mark` header that Belfry put in the email identifies the delivery and the address. Addresses in a
-//! report are used only to pick the matching entry; only the delivery's own address is ever suppressed.
+//! report are used only to pick the matching entry; only the address of that send is ever suppressed.
 
+use belfry_core::crypto::mail_mark::DeliveryMark;
+use belfry_core::crypto::mail_origin::MailOrigin;
 use belfry_core::crypto::vault::Document;
-use belfry_core::observe::{BounceIgnoredReason, ProviderEvent, TelemetryEvent};
-use belfry_core::policy::bounces::UNRESOLVED_ADDRESS_SUPPRESSION;
+use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::mail_receipts::{
     MailReceipt, MailStatus, ReceiptEvent, ReceiptOutcome, RecipientStatus, SingleUseSignature,
 };
-use belfry_core::ports::preferences::RecipientRef;
-use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
+use belfry_core::ports::suppressions::REDACTED_ADDRESS;
 use belfry_domain::engagement::Engagement;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::step::StepError;
-use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Notification, Reason, ReasonCode, State, UnixMs};
 use belfry_request::address;
 use serde::{Deserialize, Serialize};
 
 use super::ReceiptService;
+use super::mail_opt_outs::MailEvent;
 use crate::deliveries::TransitionOutcome;
 
 /// `(hash of the content that a receipt token first arrived with, expiry of this record)`.
@@ -85,11 +85,15 @@ impl ReceiptService {
         let belongs_to_provider = |candidate: &Delivery| {
             receipt.is_returned_mail || candidate.lane.provider == provider || candidate.has_failed_over_from(provider)
         };
-        let Some(delivery) = self.delivery_service.load_delivery(mark.delivery).await?.filter(belongs_to_provider)
-        else {
-            return Ok(ReceiptOutcome::NotFound);
+        let Some(delivery) = self.delivery_service.load_delivery(mark.delivery).await? else {
+            return self.apply_without_record(provider, mark, receipt).await;
         };
-        let Some(verdict) = self.verdict_for_delivery(&delivery, receipt) else { return Ok(ReceiptOutcome::Ignored) };
+        if !belongs_to_provider(&delivery) {
+            return Ok(ReceiptOutcome::NotFound);
+        }
+        let Some(verdict) = self.verdict_for_address(delivery.address_of_send(mark.send).0, receipt) else {
+            return Ok(ReceiptOutcome::Ignored);
+        };
         let provider_ref = self.provider_ref_for_report(&delivery, receipt, mark.send).await?;
         let report_event = |status, reason| DeliveryEvent::Reported {
             send: mark.send,
@@ -100,44 +104,79 @@ impl ReceiptService {
         let has_response =
             !delivery.maybe_sent && matches!(delivery.state, State::Accepted | State::Delivered | State::Bounced);
         let accepted_event = (!has_response).then(|| report_event(ReportStatus::Accepted, Reason::new(ReasonCode::Ok)));
-        let new_entry = |kind| SuppressionEntry::from_delivery(&delivery, kind, self.platform.clock.now());
-        let bounce_entry = |reason: &Reason, until| SuppressionEntry {
-            note: reason.detail.clone(),
-            until,
-            ..new_entry(SuppressionKind::HardBounce)
-        };
-        let (event, suppression) = match verdict {
-            MailStatus::Accepted => (accepted_event, None),
-            MailStatus::Delivered => (Some(report_event(ReportStatus::Delivered, Reason::new(ReasonCode::Ok))), None),
+        let event = match verdict.clone() {
+            MailStatus::Accepted => accepted_event.clone(),
+            MailStatus::Delivered => Some(report_event(ReportStatus::Delivered, Reason::new(ReasonCode::Ok))),
             MailStatus::Bounced(reason) => {
-                let suppression = (reason.code == ReasonCode::NoSuchRecipient).then(|| bounce_entry(&reason, None));
-                (Some(report_event(self.bounce_status(&delivery, &provider_ref, &reason), reason)), suppression)
+                Some(report_event(self.bounce_status(&delivery, &provider_ref, &reason), reason))
             }
-            MailStatus::AddressUnresolved(reason) => {
-                let entry = bounce_entry(&reason, Some(self.platform.clock.now().plus(UNRESOLVED_ADDRESS_SUPPRESSION)));
-                (Some(report_event(ReportStatus::Bounced, reason)), Some(entry))
-            }
+            MailStatus::AddressUnresolved(reason) => Some(report_event(ReportStatus::Bounced, reason)),
             MailStatus::Opened => return self.record_engagement(&delivery, Engagement::Opened, accepted_event).await,
             MailStatus::Clicked => return self.record_engagement(&delivery, Engagement::Clicked, accepted_event).await,
-            MailStatus::Unsubscribed => return self.unsubscribe(&delivery, accepted_event).await,
-            MailStatus::Complained if mark.send != delivery.send && has_complaint(&delivery) => {
-                return Ok(ReceiptOutcome::Duplicate);
-            }
-            MailStatus::Complained => {
-                if let Some(accepted_event) = accepted_event {
-                    self.delivery_service.apply_delivery_event(delivery.clone(), &accepted_event).await?;
-                }
-                (Some(DeliveryEvent::Receipt(ReceiptKind::Complained)), Some(new_entry(SuppressionKind::Complaint)))
-            }
+            MailStatus::Unsubscribed => None,
+            MailStatus::Complained => Some(DeliveryEvent::Receipt(ReceiptKind::Complained)),
         };
-        let Some(event) = event else { return Ok(ReceiptOutcome::Ignored) };
-        // Suppress first, because once the event is applied a repeated receipt counts as a duplicate. A crash in
-        // between then loses no suppression, and a replayed receipt does not restore one that was lifted.
-        let is_new = || self.delivery_service.decide_transition(&delivery, event.clone()).is_ok();
-        if let Some(suppression) = suppression.filter(|_| is_new()) {
-            self.suppress_delivery_address(&delivery, &suppression).await?;
+        // Suppress first, because once the event is applied a repeated receipt counts as a duplicate.
+        let mail_event = MailEvent { provider, mark, event_id: &receipt.event_id, status: &verdict };
+        let outcome = self.suppress_unless_recorded(&delivery, &mail_event, event.as_ref()).await?;
+        match (verdict, accepted_event) {
+            (MailStatus::Unsubscribed, accepted_event) => {
+                self.record_engagement(&delivery, Engagement::Unsubscribed, accepted_event).await?;
+            }
+            (MailStatus::Complained, _) if mark.send != delivery.send && has_complaint(&delivery) => {
+                return Ok(outcome);
+            }
+            (MailStatus::Complained, Some(accepted_event)) => {
+                self.delivery_service.apply_delivery_event(delivery.clone(), &accepted_event).await?;
+            }
+            _ => {}
         }
-        self.apply_receipt_event(provider, delivery, &event).await
+        let Some(event) = event else { return Ok(outcome) };
+        let recorded = self.apply_receipt_event(provider, delivery, &event).await?;
+        Ok(if outcome == ReceiptOutcome::Applied { outcome } else { recorded })
+    }
+
+    async fn apply_without_record(
+        &self,
+        provider: &str,
+        mark: DeliveryMark,
+        receipt: &MailReceipt,
+    ) -> Result<ReceiptOutcome, StoreError> {
+        if let Some(origin) = MailOrigin::open(&self.platform.secret, mark.delivery, mark.send, &receipt.sealed_origin)
+            && let Some(status) = &self.verdict_for_address(&origin.address_hash, receipt)
+            && let event = (MailEvent { provider, mark, event_id: &receipt.event_id, status })
+            && event.suppression_kind().is_some()
+        {
+            // The person may have been erased, so not even a mask of the address is stored.
+            return self.suppress_for(&event, origin, REDACTED_ADDRESS).await;
+        }
+        Ok(ReceiptOutcome::NotFound)
+    }
+
+    /// The record recognises the repeat of an event that an earlier release applied. It does not say which address a
+    /// complaint was about.
+    async fn suppress_unless_recorded(
+        &self,
+        delivery: &Delivery,
+        mail_event: &MailEvent<'_>,
+        event: Option<&DeliveryEvent>,
+    ) -> Result<ReceiptOutcome, StoreError> {
+        if mail_event.suppression_kind().is_none() {
+            return Ok(ReceiptOutcome::Ignored);
+        }
+        let send = mail_event.mark.send;
+        let is_duplicate = |event: &DeliveryEvent| {
+            matches!(self.delivery_service.decide_transition(delivery, event.clone()), Err(StepError::Duplicate))
+        };
+        let is_earlier_complaint = *mail_event.status == MailStatus::Complained && send != delivery.send;
+        if delivery.former_addresses.is_empty()
+            && (event.is_some_and(is_duplicate) || is_earlier_complaint && has_complaint(delivery))
+        {
+            return Ok(ReceiptOutcome::Duplicate);
+        }
+        let Some(notification) = self.find_notification(delivery).await? else { return Ok(ReceiptOutcome::NotFound) };
+        let origin = MailOrigin::new(&self.platform.secret, &notification, delivery, send);
+        self.suppress_for(mail_event, origin, delivery.address_of_send(send).1).await
     }
 
     async fn record_engagement(
@@ -150,29 +189,6 @@ impl ReceiptService {
             self.delivery_service.apply_delivery_event(delivery.clone(), &accepted_event).await?;
         }
         self.delivery_service.record_engagement(delivery.id, kind).await
-    }
-
-    /// Unsubscribes the address from the category and workspace, as Belfry's own link in that email would.
-    async fn unsubscribe(
-        &self,
-        delivery: &Delivery,
-        accepted_event: Option<DeliveryEvent>,
-    ) -> Result<ReceiptOutcome, StoreError> {
-        let Some(notification) = self.find_notification(delivery).await? else { return Ok(ReceiptOutcome::Applied) };
-        let owner = Owner::from_notification(&notification);
-        let workspace = self
-            .brands
-            .workspace(&owner, notification.brand.as_deref())
-            .await
-            .or_else(StoreError::absent_if_missing_key)?;
-        let entry = SuppressionEntry {
-            category: Some(notification.category().to_owned()),
-            brand: workspace.map(|brand| brand.id.clone()),
-            ..SuppressionEntry::from_delivery(delivery, SuppressionKind::Unsubscribe, self.platform.clock.now())
-        };
-        self.suppress_delivery_address(delivery, &entry).await?;
-        self.record_engagement(delivery, Engagement::Unsubscribed, accepted_event).await?;
-        Ok(ReceiptOutcome::Applied)
     }
 
     /// Returns `Undelivered` for an account error, which fails the delivery so that it can be redriven. Not if a relay
@@ -242,9 +258,9 @@ impl ReceiptService {
         Ok(None)
     }
 
-    /// Returns the receipt's verdict on the delivery's own address. Failing that, for a bounce email, returns the
+    /// Returns the receipt's verdict on the address of the send. Failing that, for a bounce email, returns the
     /// verdict on the address it was forwarded to.
-    fn verdict_for_delivery(&self, delivery: &Delivery, receipt: &MailReceipt) -> Option<MailStatus> {
+    fn verdict_for_address(&self, address_hash: &str, receipt: &MailReceipt) -> Option<MailStatus> {
         let is_own_address = |entry: &&RecipientStatus| {
             let hash = entry
                 .recipient
@@ -252,7 +268,7 @@ impl ReceiptService {
                 .map(|recipient| address::hash(&self.platform.secret, ChannelKind::Email, &recipient.0));
             // A complaint matches regardless of its address, because reports omit or falsify the complainant's address
             // to protect them.
-            entry.status == MailStatus::Complained || hash.is_none_or(|hash| hash == delivery.address_hash)
+            entry.status == MailStatus::Complained || hash.is_none_or(|hash| hash == address_hash)
         };
         if let Some(own_status) = receipt.statuses.iter().find(is_own_address) {
             return Some(own_status.status.clone());
@@ -267,22 +283,6 @@ impl ReceiptService {
             }
             other => Some(other.clone()),
         }
-    }
-
-    async fn suppress_delivery_address(&self, delivery: &Delivery, entry: &SuppressionEntry) -> Result<(), StoreError> {
-        let Some(notification) = self.find_notification(delivery).await? else { return Ok(()) };
-        let owner = Owner::from_notification(&notification);
-        let maker = delivery.recipient_id(&notification).filter(|id| !belfry_domain::notification::is_guest(id));
-        let maker = maker.map(|id| RecipientRef { owner: owner.clone(), recipient: id.to_owned() });
-        let result =
-            self.preferences.store_suppression(&owner, entry.clone(), maker.as_ref(), OnConflict::KeepLonger).await?;
-        if matches!(result, PutSuppressionResult::TooMany) {
-            let event = ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::TooManySuppressions };
-            self.platform
-                .telemetry
-                .record(&TelemetryEvent::Provider { provider: delivery.lane.provider.clone(), event });
-        }
-        Ok(())
     }
 }
 

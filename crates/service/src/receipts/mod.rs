@@ -2,6 +2,7 @@
 //! before they are acknowledged.
 
 mod mail;
+mod mail_opt_outs;
 pub mod mailbox_worker;
 pub mod opt_outs;
 

@@ -85,6 +85,8 @@ struct StoredNotification<'a> {
     skipped_channels: Option<Vec<(&'a str, &'a str)>>,
     #[n(31)]
     provider_test: Option<bool>,
+    #[n(32)]
+    marks_origin: Option<bool>,
 }
 
 #[derive(Encode, Decode)]
@@ -176,6 +178,7 @@ pub fn encode_notification_body(notification: &Notification, out: &mut Vec<u8>) 
         brand: notification.brand.as_deref(),
         category: notification.category.as_deref(),
         provider_test: notification.provider_test,
+        marks_origin: notification.marks_origin.then_some(true),
         requested_expires_at: notification.requested_expires_at.map(|at| at.0),
         skipped_channels: encode_skipped_channels(&notification.skipped_channels),
         message_id_version: match notification.message_id_version {
@@ -235,6 +238,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
         brand: to_owned(stored.brand),
         category: to_owned(stored.category),
         provider_test: stored.provider_test,
+        marks_origin: stored.marks_origin.is_some(),
         requested_expires_at: stored.requested_expires_at.map(UnixMs),
         skipped_channels: decode_skipped_channels(stored.skipped_channels)?,
         message_id_version: match stored.message_id_version {

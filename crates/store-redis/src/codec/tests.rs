@@ -57,9 +57,8 @@ fn a_notification_keeps_its_workflow_origin() {
     assert_eq!(super::notification::decode_notification_body(&body, fingerprint).unwrap(), notification);
 }
 
-fn sample_new_notification() -> PlannedNotification {
-    let id = NotificationId::from_idempotency_key("acme", "live", "keys", "order-42/shipped");
-    let notification = Notification {
+fn sample_notification(id: NotificationId) -> Notification {
+    Notification {
         id,
         tenant: "acme".into(),
         environment: "live".into(),
@@ -89,9 +88,15 @@ fn sample_new_notification() -> PlannedNotification {
         category: None,
         requested_expires_at: None,
         provider_test: None,
+        marks_origin: false,
         skipped_channels: [].into(),
         brand: None,
-    };
+    }
+}
+
+fn sample_new_notification() -> PlannedNotification {
+    let id = NotificationId::from_idempotency_key("acme", "live", "keys", "order-42/shipped");
+    let notification = sample_notification(id);
     let delivery = Delivery::new(NewDelivery {
         notification: id,
         channel: ChannelKind::Email,

@@ -21,6 +21,7 @@ fn sample_outgoing(key: &str) -> OutgoingMessage {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[b"m"]),
         created_at: NOW,

@@ -135,6 +135,7 @@ pub fn push_with_payload(token: &str, idempotency_key: &str, payload: &str) -> O
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[notification.0.as_bytes()]),
         created_at: UnixMs(START_TIME_SECS * 1000),
