@@ -9,7 +9,7 @@ use crate::config::Config;
 impl Config {
     pub(super) fn to_cli_config(&self) -> CliConfig {
         let channels_by_class = self.classes.iter().map(|(name, class)| {
-            let escalation = class.admission_rules().escalation;
+            let escalation = class.admission_rules(name).escalation;
             let channels =
                 escalation.map_or_else(|| class.channels.clone(), |escalation| escalation.channels().collect());
             (name.clone(), channels)

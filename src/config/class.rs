@@ -6,11 +6,11 @@ use std::time::Duration;
 use belfry_core::crypto::links::ClassPage;
 use belfry_core::message::locale::is_locale;
 use belfry_core::text::duration::ConfigDuration;
-use belfry_domain::address_change::{NEVER_FOLLOWING_CLASSES, OnAddressChange};
+use belfry_domain::address_change::OnAddressChange;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::class::RetryPolicy;
 use belfry_domain::digest::{DigestRules, MERGE_GRACE_PERIOD};
-use belfry_domain::engagement::{Track, is_trackable_class};
+use belfry_domain::engagement::Track;
 use belfry_domain::preferences::ChannelToggles;
 use belfry_domain::quiet_hours::{QuietHours, QuietHoursError};
 use belfry_domain::{ChannelKind, Class, Priority, SendOrder};
@@ -57,6 +57,9 @@ pub struct ClassConfig {
     /// Whether a waiting message moves to the recipient's new address when their profile changes.
     #[serde(default)]
     pub on_address_change: OnAddressChange,
+    /// Whether messages can give access to an account. Defaults to true for `code` and `security`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sensitive: Option<bool>,
     /// Used instead of `channels`: tries one channel after another, and stops as soon as one is enough.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation: Option<EscalationConfig>,
@@ -260,7 +263,7 @@ impl ClassConfig {
     /// Returns the rules that decide whether and when a message of this class is sent. Invalid settings were already
     /// rejected when the configuration was loaded.
     #[must_use]
-    pub fn admission_rules(&self) -> AdmissionRules {
+    pub fn admission_rules(&self, name: &str) -> AdmissionRules {
         AdmissionRules {
             quiet_hours: self.quiet_hours.as_ref().and_then(|hours| hours.parse().ok()),
             defaults: self.defaults.to_toggles(),
@@ -268,11 +271,16 @@ impl ClassConfig {
             escalation: self.escalation.as_ref().and_then(|escalation| escalation.parse(self.expiry).ok()),
             failover_after_unknown: self.failover_after_unknown,
             on_address_change: self.on_address_change,
+            is_sensitive: self.is_sensitive(name),
             digest: self.digest_window.map(|window| DigestRules {
                 window: window.0,
                 max_items: self.digest_max_items.unwrap_or(MAX_DIGEST_ITEMS),
             }),
         }
+    }
+
+    fn is_sensitive(&self, name: &str) -> bool {
+        self.sensitive.unwrap_or(matches!(name, "code" | "security"))
     }
 
     fn validate_escalation(&self) -> Option<(String, String)> {
@@ -290,8 +298,8 @@ impl ClassConfig {
     }
 
     fn validate_address_change(&self, name: &str) -> Option<(String, String)> {
-        let problem = "must be \"keep\": a code or a security alert must not reach whoever has changed the address";
-        (self.on_address_change == OnAddressChange::Follow && NEVER_FOLLOWING_CLASSES.contains(&name))
+        let problem = "must be \"keep\": a message of a sensitive class must not reach whoever has changed the address";
+        (self.on_address_change == OnAddressChange::Follow && self.is_sensitive(name))
             .then(|| ("on_address_change".to_owned(), problem.to_owned()))
     }
 
@@ -351,8 +359,8 @@ impl ClassConfig {
     }
 
     fn validate_track(&self, name: &str) -> Option<(String, String)> {
-        let problem = "must be empty: login codes and security alerts are never tracked";
-        (!self.track.is_empty() && !is_trackable_class(name)).then(|| ("track".to_owned(), problem.to_owned()))
+        let problem = "must be empty: a sensitive class is never tracked";
+        (!self.track.is_empty() && self.is_sensitive(name)).then(|| ("track".to_owned(), problem.to_owned()))
     }
 
     fn validate_titles(&self) -> Option<(String, String)> {

@@ -327,7 +327,7 @@ impl Config {
         };
         PolicyParts {
             classes: self.classes.iter().map(|(name, class)| (name.clone(), class.to_class(name))).collect(),
-            rules: self.classes.iter().map(|(name, class)| (name.clone(), class.admission_rules())).collect(),
+            rules: self.classes.iter().map(|(name, class)| (name.clone(), class.admission_rules(name))).collect(),
             caps: caps::caps_by_class(self),
             routes: self
                 .channels

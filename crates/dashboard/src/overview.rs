@@ -10,7 +10,7 @@ use belfry_api::request::path::Id;
 use belfry_api::state::SharedApi;
 use belfry_core::policy::UNSERVED_PROVIDER;
 use belfry_domain::ChannelKind;
-use belfry_domain::engagement::{Engagement, is_trackable_class};
+use belfry_domain::engagement::Engagement;
 use serde_json::{Value, json};
 
 use crate::{AdminExtension, JsonResult};
@@ -30,7 +30,7 @@ pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
     let unmeasured = unmeasured_stages(&api);
     let providers = Vec::from_iter(policy.providers.keys().filter(|name| *name != UNSERVED_PROVIDER));
     let required_classes = policy.classes.values().filter(|class| class.required).map(|class| &class.name);
-    let trackable = policy.links.pages.iter().filter(|(class, _)| is_trackable_class(class));
+    let trackable = policy.links.pages.iter().filter(|(class, _)| !policy.is_sensitive(class));
     let sends_receipts =
         |name: &String| policy.providers.get(name).is_some_and(|provider| provider.adapter.sends_receipts());
     let is_confirmed =

@@ -4,9 +4,10 @@ use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::problem::{Code, Problem};
 use belfry_api::state::Api;
 use belfry_api::workflows::test_recipient_id;
+use belfry_directory::categories::SECURITY_TEMPLATES;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::workflow::TEST_SUFFIX;
-use belfry_domain::{ChannelKind, Delivery};
+use belfry_domain::{ChannelKind, Delivery, Notification};
 use belfry_request::address;
 use belfry_request::caller::Caller;
 
@@ -40,9 +41,15 @@ pub(crate) fn authorize_content(
     if !has_permission(DashboardPermission::Reveal) {
         return Err(Problem::new(Code::Forbidden, "Your role can open only the tests that you sent to yourself."));
     }
-    if matches!(record.notification.class.as_str(), "code" | "security") {
-        let detail = "Your role cannot open codes and security messages, because they can give access to an account.";
+    if is_sensitive(api, &record.notification) {
+        let detail = "Your role cannot open sensitive messages, because they can give access to an account.";
         return Err(Problem::new(Code::Forbidden, detail));
     }
     Ok(())
+}
+
+/// Whether the message can give access to an account, by its class or its template.
+pub(crate) fn is_sensitive(api: &Api, notification: &Notification) -> bool {
+    (api.platform.policy)().is_sensitive(&notification.class)
+        || notification.template.as_ref().is_some_and(|template| SECURITY_TEMPLATES.contains(&template.name.as_str()))
 }

@@ -25,7 +25,7 @@ use futures::future::try_join_all;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use crate::own_tests::is_own_test;
+use crate::own_tests::{is_own_test, is_sensitive};
 use crate::{AdminExtension, JsonResult};
 
 /// Maximum number of deliveries whose caps are checked in one request.
@@ -97,6 +97,7 @@ pub(crate) async fn notification_details(
     let record = api.call_store("read", api.deps.deliveries.read(&auth.caller.owner(), id)).await?;
     let record = record.ok_or_else(Problem::not_found)?;
     let own_test = is_own_test(&api, &session, &auth.caller, &record);
+    let sensitive = is_sensitive(&api, &record.notification);
     let NotificationRecord { notification, deliveries, .. } = record;
     let duplicates = api.call_store("read", admin.deps.support.list_duplicates(id)).await?;
     let inputs =
@@ -116,7 +117,9 @@ pub(crate) async fn notification_details(
             .iter()
             .map(|duplicate| json!({"at": duplicate.at, "hop": duplicate.entry_point, "by": duplicate.requested_by})),
     );
-    Ok(Json(json!({"repeats": duplicates, "deliveries": details_by_delivery, "own_test": own_test})))
+    Ok(Json(
+        json!({"repeats": duplicates, "deliveries": details_by_delivery, "own_test": own_test, "sensitive": sensitive}),
+    ))
 }
 
 async fn blocking_rules(

@@ -8,7 +8,7 @@ use belfry_core::message::locale::{INVALID_TAG_MESSAGE, is_language_tag};
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_domain::engagement::{Track, Tracked, is_trackable_class};
+use belfry_domain::engagement::{Track, Tracked};
 use belfry_domain::frequency::Frequency;
 use belfry_domain::workflow::SendStep;
 use belfry_request::fields::{FieldProblem, Problems};
@@ -73,8 +73,8 @@ impl NewCategory {
             problems.add("/defaults", "cannot turn off a category of a required class");
         }
         let is_tracked = self.track.as_ref().is_some_and(|track| !track.is_empty());
-        if is_tracked && !is_trackable_class(&class) {
-            problems.add("/track", "must be empty: login codes and security alerts are never tracked");
+        if is_tracked && catalog.policy.admission_rules(&class).is_sensitive {
+            problems.add("/track", "must be empty: a sensitive class is never tracked");
         } else if is_tracked && catalog.policy.links.is_unreachable {
             problems.add("/track", "needs http.public_url, so that recipients can reach tracked links");
         }
@@ -195,7 +195,7 @@ impl Catalog {
         let track =
             category.and_then(|category| category.track.as_ref()).or_else(|| Some(&links.pages.get(class)?.track));
         !links.is_unreachable
-            && is_trackable_class(class)
+            && !self.policy.is_sensitive(class)
             && !SECURITY_TEMPLATES.contains(&send.template.as_str())
             && track.is_some_and(|track| track.contains(&tracked))
     }

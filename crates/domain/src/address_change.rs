@@ -4,13 +4,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::admission::AdmissionRules;
 use crate::delivery::Delivery;
 use crate::lane::{Lane, named_enum};
-use crate::notification::Notification;
-
-/// The built-in classes that never follow a profile. Whoever takes over an account changes its address first, and must
-/// get neither the owner's code nor the warning of that change.
-pub const NEVER_FOLLOWING_CLASSES: [&str; 2] = ["code", "security"];
+use crate::notification::{Notification, is_guest};
 
 named_enum!(
     /// A class's `on_address_change`.
@@ -72,21 +69,25 @@ pub struct AddressChange {
 }
 
 impl Delivery {
-    /// `configured` and `offers_unsubscribe` are settings of the delivery's class.
+    /// `rules`, `offers_unsubscribe` and `is_at_most_once` are settings of the delivery's class.
     #[must_use]
     pub fn address_rule(
         &self,
         notification: &Notification,
-        configured: OnAddressChange,
+        rules: &AdmissionRules,
         offers_unsubscribe: bool,
+        is_at_most_once: bool,
     ) -> AddressRule {
-        let may_follow = self.profile_read_at.is_some() && !NEVER_FOLLOWING_CLASSES.contains(&self.class.as_str());
-        if self.new_address.is_some() || may_follow && configured == OnAddressChange::Follow {
+        // Guests who share an email address share a profile, so its phone number may be another guest's.
+        if self.new_address.is_none() && notification.recipient.as_deref().is_some_and(is_guest) {
+            return AddressRule::Keep;
+        }
+        let is_scheduled = notification.send_at > self.profile_read_at && !(offers_unsubscribe && is_at_most_once);
+        let follows = !rules.is_sensitive && (rules.on_address_change == OnAddressChange::Follow || is_scheduled);
+        if self.new_address.is_some() || self.profile_read_at.is_some() && follows {
             AddressRule::Follow
         } else if offers_unsubscribe {
             AddressRule::Suppress
-        } else if may_follow && notification.send_at > self.profile_read_at {
-            AddressRule::Follow
         } else {
             AddressRule::Keep
         }

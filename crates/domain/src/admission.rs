@@ -71,6 +71,10 @@ pub struct AdmissionRules {
     /// At-least-once classes only: whether a message that may have arrived can still fail over to another provider.
     pub failover_after_unknown: bool,
     pub on_address_change: OnAddressChange,
+    /// Whether the messages can give access to an account, or warn that somebody has taken it. Whoever takes over an
+    /// account changes its addresses first, so these never move to a later one. They are not tracked or shown to
+    /// support.
+    pub is_sensitive: bool,
 }
 
 /// What a stored recipient has turned off, for a message that is sent to their address alone.

@@ -25,12 +25,6 @@ named_enum!(
 
 pub type Track = BTreeSet<Tracked>;
 
-/// Login codes and security alerts are never tracked.
-#[must_use]
-pub fn is_trackable_class(class: &str) -> bool {
-    !matches!(class, "code" | "security")
-}
-
 impl Delivery {
     /// Returns the time of the last timeline entry or engagement.
     #[must_use]

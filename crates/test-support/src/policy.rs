@@ -37,7 +37,8 @@ pub fn policy() -> Policy {
         },
     ];
     Policy {
-        rules: [("code".to_owned(), AdmissionRules { pause_exempt: true, ..AdmissionRules::default() })].into(),
+        rules: [("code".to_owned(), AdmissionRules { pause_exempt: true, is_sensitive: true, ..<_>::default() })]
+            .into(),
         classes: classes.into_iter().map(|class| (class.name.clone(), class)).collect(),
         links: link_policy(),
         record_retention: 15 * DAY,

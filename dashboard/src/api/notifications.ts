@@ -94,6 +94,8 @@ export interface Diagnostics {
   deliveries: Record<string, { lease_ms: number; waits: BlockingRule[] }>;
   /** Whether the user sent it to themselves. */
   own_test?: boolean;
+  /** Whether support may not open its content. */
+  sensitive?: boolean;
 }
 
 /** Other notifications with the same content that may have reached the same address. */

@@ -7,7 +7,7 @@
   const props: { entry: Entry; editable: boolean } = $props();
 
   const KINDS = ["opens", "clicks"];
-  const NEVER_TRACKED = ["code", "security"];
+  const SENSITIVE_BY_DEFAULT = ["code", "security"];
 
   /** Replaced by the result of a save, so that the next one need not wait for the screen to reload. */
   let entry = $derived(props.entry);
@@ -24,7 +24,7 @@
   }
 </script>
 
-{#if NEVER_TRACKED.includes(entry.name)}<small>Never tracked</small>
+{#if entry.values.sensitive ?? SENSITIVE_BY_DEFAULT.includes(entry.name)}<small>Never tracked</small>
 {:else}
   {#each KINDS as kind (kind)}
     <Switch

@@ -29,7 +29,7 @@ const CREDENTIALS: &str = "password api_key secret_access_key key service_accoun
 const SIGNING_KEYS: &str = "vapid_key keys client_key";
 const CLASS_KEYS: &str = "guarantee priority expiry retry resend_limit lease dedup_window receipt_window \
     content_retention channels required budget_exempt pause_exempt failover_after_unknown escalation caps defaults \
-    unsubscribe titles track quiet_hours digest_window digest_max_items on_address_change";
+    unsubscribe titles track quiet_hours digest_window digest_max_items on_address_change sensitive";
 /// Keys that exist in a provider's section of the file, but are left out above on purpose.
 const FILE_ONLY_KEYS: [&str; 7] =
     ["profile", "allow_internal", "allow_networks", "allow_http", "plaintext", "dkim", "receipts.sns_url"];

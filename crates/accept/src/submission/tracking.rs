@@ -2,7 +2,6 @@
 
 use belfry_directory::categories::SECURITY_TEMPLATES;
 use belfry_domain::ChannelKind;
-use belfry_domain::engagement::is_trackable_class;
 use belfry_templates::tracking::Tracking;
 
 use crate::submission::{Submission, ValidationContext};
@@ -12,7 +11,7 @@ pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationCont
     let links = &context.policy.links;
     if context.id.is_none()
         || links.is_unreachable
-        || !is_trackable_class(&class.name)
+        || context.policy.is_sensitive(&class.name)
         || slots.iter().all(|slot| slot.channel != ChannelKind::Email)
         || inputs.source.template_ref().is_some_and(|template| SECURITY_TEMPLATES.contains(&template.name.as_str()))
     {

@@ -165,6 +165,12 @@ impl Policy {
         self.classes.get(class).is_some_and(|class| class.required)
     }
 
+    /// See [`AdmissionRules::is_sensitive`]. A class that is no longer configured may have been.
+    #[must_use]
+    pub fn is_sensitive(&self, class: &str) -> bool {
+        self.admission_rules(class).is_sensitive || !self.classes.contains_key(class)
+    }
+
     /// Whether the emails of a class have an unsubscribe link.
     #[must_use]
     pub fn offers_unsubscribe(&self, class: &str) -> bool {
@@ -233,8 +239,14 @@ impl Policy {
 
     #[must_use]
     pub fn address_rule(&self, delivery: &Delivery, notification: &Notification) -> AddressRule {
-        let configured = self.admission_rules(&delivery.class).on_address_change;
-        delivery.address_rule(notification, configured, self.offers_unsubscribe(&delivery.class))
+        let class = &delivery.class;
+        let is_at_most_once = self.classes.get(class).is_some_and(Class::is_at_most_once);
+        delivery.address_rule(
+            notification,
+            self.admission_rules(class),
+            self.offers_unsubscribe(class),
+            is_at_most_once,
+        )
     }
 
     /// Whether `environment` may really send to `address`. If not, the message goes to the outbox. Only `live` sends

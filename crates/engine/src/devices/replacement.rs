@@ -63,11 +63,12 @@ impl DeviceLookup<'_> {
     fn can_replace(&self, device: &Device, planned: &PlannedDevice) -> bool {
         let policy = self.engine.policy();
         let planned_scope = DeviceScope { app: planned.app.as_deref(), environment: planned.environment.as_deref() };
+        let may_move = !self.delivery.this_send_may_have_arrived() && !policy.is_sensitive(&self.delivery.class);
         device.status == DeviceStatus::Live
             && device.id != planned.device.device
             && !has_moved(device, self.delivery, planned)
             && policy.reroute(device.kind, device.scope()) == policy.reroute(device.kind, planned_scope)
-            && (has_token_of(device, self.delivery) || !self.delivery.this_send_may_have_arrived())
+            && (has_token_of(device, self.delivery) || may_move)
     }
 
     /// Decides between deliveries that want the same device at once, with a cap of one per notification and device.

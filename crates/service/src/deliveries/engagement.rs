@@ -2,7 +2,7 @@
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::mail_receipts::ReceiptOutcome;
-use belfry_domain::engagement::{Engagement, is_trackable_class};
+use belfry_domain::engagement::Engagement;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, Reason, ReasonCode, State};
 
@@ -19,7 +19,7 @@ impl DeliveryService {
         engagement: Engagement,
     ) -> Result<ReceiptOutcome, StoreError> {
         let Some(delivery) = self.load_delivery(id).await? else { return Ok(ReceiptOutcome::NotFound) };
-        if !is_trackable_class(&delivery.class) {
+        if (self.platform.policy)().is_sensitive(&delivery.class) {
             return Ok(ReceiptOutcome::Ignored);
         }
         if let Some(accepted) = implied_acceptance(&delivery, engagement) {

@@ -46,7 +46,7 @@
 
   const contentPermission = $derived.by((): Permission => {
     if (diagnostics.own_test && can("open_own_tests")) return "open_own_tests";
-    return notification.class === "security" ? "operate" : "reveal";
+    return diagnostics.sensitive ? "operate" : "reveal";
   });
 
   async function showContent(confirmation: Confirmation) {
