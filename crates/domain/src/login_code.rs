@@ -223,6 +223,11 @@ impl LoginCodeState {
         self.address_hashes.values()
     }
 
+    /// Returns the notifications that carry the valid codes.
+    pub fn notifications(&self) -> impl Iterator<Item = NotificationId> {
+        self.notification_ids.iter().copied().chain(self.bound_notifications.iter().map(|(id, _)| *id))
+    }
+
     /// Returns the latest notification that carries a code without a binding.
     #[must_use]
     pub fn last_unbound_notification(&self) -> Option<NotificationId> {

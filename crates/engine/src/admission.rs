@@ -91,7 +91,7 @@ async fn find_refusal(
         return Ok(Some(DeliveryEvent::Admitted(AdmissionVerdict::Stop(StopRequest::Supersede { by_version }))));
     }
     let removal = match consents.removals(delivery.id)? {
-        None if !removals::lacks_address(delivery) => None,
+        None if !removals::lacks_address(delivery) && !removals::is_fallback_code(engine, candidate) => None,
         removals => Box::pin(removals::check(engine, candidate, removals.unwrap_or(&<_>::default()))).await?,
     };
     Ok(match (removal, verdict) {

@@ -9,7 +9,7 @@ use belfry_core::ports::deliveries::{Claim, Owner};
 use belfry_domain::address_change::{AddressChange, AddressRule};
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::delivery::ParkReason;
-use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Key, Lane, Reason, ReasonCode};
+use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Key, Lane, Notification, Reason, ReasonCode};
 
 use crate::EngineState;
 use crate::admission::AdmissionInput;
@@ -18,8 +18,10 @@ use crate::render::render_failure;
 /// Returns the key of the [`Removals`] that [`check`] needs, if it needs any.
 pub(super) fn key_for(engine: &EngineState, policy: &Policy, candidate: AdmissionInput<'_>) -> Option<Key> {
     let recipient = candidate.delivery.recipient_id(candidate.notification)?;
-    (is_stopped_by_deletion(policy, candidate) || address_rule(engine, policy, candidate) != AddressRule::Keep)
-        .then(|| Removals::key(&engine.deps.secret, &Owner::from_notification(candidate.notification), recipient))
+    (is_stopped_by_deletion(policy, candidate)
+        || address_rule(engine, policy, candidate) != AddressRule::Keep
+        || is_fallback_code(engine, candidate))
+    .then(|| Removals::key(&engine.deps.secret, &Owner::from_notification(candidate.notification), recipient))
 }
 
 /// Whether deleting the recipient stops this delivery. In a class without `unsubscribe`, that is so only if the address
@@ -42,6 +44,24 @@ fn address_rule(engine: &EngineState, policy: &Policy, candidate: AdmissionInput
     }
 }
 
+/// Whether it carries a login code that an earlier stage has tried to deliver elsewhere.
+pub(super) fn is_fallback_code(engine: &EngineState, candidate: AdmissionInput<'_>) -> bool {
+    candidate.delivery.escalation_stage.is_some_and(|stage| stage.number > 1)
+        && candidate.inputs.is_some_and(|inputs| engine.deps.renderer.contains_login_code(inputs))
+}
+
+async fn is_code_void(
+    engine: &EngineState,
+    notification: &Notification,
+    removals: &Removals,
+) -> Result<bool, StoreError> {
+    let owner = Owner::from_notification(notification);
+    let record = engine.deps.deliveries.without_history().read(&owner, notification.id).await?;
+    let (Some(record), Some(recipient)) = (record, &notification.recipient) else { return Ok(false) };
+    let stored = engine.deps.recipients.get_recipient(&owner, recipient).await?;
+    Ok(removals.has_lost_address_of(&record, &stored.unwrap_or_default().devices))
+}
+
 fn suppress(code: ReasonCode) -> DeliveryEvent {
     DeliveryEvent::Admitted(AdmissionVerdict::Suppress(Reason::new(code)))
 }
@@ -56,6 +76,9 @@ pub(super) async fn check(
     let policy = engine.policy();
     if is_stopped_by_deletion(&policy, candidate) && removals.is_deleted_since(notification.created_at) {
         return Ok(Some(suppress(ReasonCode::RecipientRemoved)));
+    }
+    if is_fallback_code(engine, candidate) && is_code_void(engine, notification, removals).await? {
+        return Ok(Some(suppress(ReasonCode::AddressRemoved)));
     }
     let read_at = delivery.profile_read_at.unwrap_or(notification.created_at);
     let is_removed = removals.is_removed_since(&delivery.address_hash, read_at);

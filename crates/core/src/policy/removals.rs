@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Key, ReasonCode, UnixMs, hex};
 use serde::{Deserialize, Serialize};
 
 use crate::crypto::secret::Secret;
 use crate::crypto::vault::Document;
 use crate::ports::deliveries::Owner;
+use crate::ports::recipients::Device;
 
 /// Twice as long as a message or a broadcast can be scheduled ahead.
 const RETENTION: Duration = Duration::from_secs(180 * 24 * 3_600);
@@ -81,6 +83,22 @@ impl Removals {
     #[must_use]
     pub fn is_removed_since(&self, address_hash: &str, at: UnixMs) -> bool {
         self.addresses.get(address_hash).is_some_and(|removed_at| *removed_at >= at)
+    }
+
+    /// Whether an address or a device that the notification may reach, or may have reached, has left the recipient, who
+    /// now has `devices`. A login code in it is then void.
+    #[must_use]
+    pub fn has_lost_address_of(&self, record: &NotificationRecord, devices: &[Device]) -> bool {
+        record.deliveries.iter().any(|delivery| {
+            if delivery.stored_device_id().is_none() {
+                return self.block_reason(&delivery.address_hash, record.notification.created_at).is_some();
+            }
+            // An application deletes a device as soon as it is reported dead, which must not void the other copies.
+            let was_refused = delivery.has_ended()
+                && !delivery.possibly_reached
+                && delivery.last_reason.as_ref().is_none_or(|reason| reason.code != ReasonCode::DeviceRemoved);
+            !was_refused && !devices.iter().any(|device| device.has_token(&delivery.address_hash))
+        })
     }
 
     /// Returns why a message that was accepted for this address at `accepted_at` may now reach someone else.

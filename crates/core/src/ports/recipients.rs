@@ -147,6 +147,12 @@ impl Device {
         DeviceScope { app: self.app.as_deref(), environment: self.environment.as_deref() }
     }
 
+    /// Whether the device has, or recently had, the token with this hash.
+    #[must_use]
+    pub fn has_token(&self, hash: &str) -> bool {
+        std::iter::once(&self.token).chain(&self.previous_tokens).any(|token| token.hash == hash)
+    }
+
     /// Whether the device comes from an import and has not registered since.
     #[must_use]
     pub fn is_imported(&self) -> bool {

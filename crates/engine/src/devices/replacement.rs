@@ -16,10 +16,6 @@ use super::{DeviceLookup, has_moved};
 /// How long a device stays reserved after its delivery's expiry. From then on, the recorded token keeps others out.
 const RESERVATION_WINDOW: Duration = Duration::from_secs(24 * 3_600);
 
-fn has_token_of(device: &Device, delivery: &Delivery) -> bool {
-    std::iter::once(&device.token).chain(&device.previous_tokens).any(|token| token.hash == delivery.address_hash)
-}
-
 impl DeviceLookup<'_> {
     /// Returns the device that takes the place of the planned one. No other delivery of the notification gets it.
     pub(super) async fn find_replacement(&self, planned: &PlannedDevice) -> Result<Option<Device>, StoreError> {
@@ -28,7 +24,7 @@ impl DeviceLookup<'_> {
         let mut devices =
             deps.recipients.get_recipient(&owner, &planned.device.recipient).await?.unwrap_or_default().devices;
         devices.retain(|device| self.can_replace(device, planned));
-        devices.sort_by_key(|device| Reverse((has_token_of(device, self.delivery), device.registered_at)));
+        devices.sort_by_key(|device| Reverse((device.has_token(&self.delivery.address_hash), device.registered_at)));
         for device in devices {
             if self.take_device(&device).await? {
                 return Ok(Some(device));
@@ -42,10 +38,10 @@ impl DeviceLookup<'_> {
     async fn take_device(&self, device: &Device) -> Result<bool, StoreError> {
         let items = &self.claim.notification.digest_items;
         let intents = if items.is_empty() { std::slice::from_ref(&self.delivery.notification) } else { items };
-        let has_own_token = has_token_of(device, self.delivery);
+        let has_own_token = device.has_token(&self.delivery.address_hash);
         let is_rival = |other: &Delivery| {
             other.slot != self.delivery.slot
-                && (other.stored_device_id() == Some(&device.id) || has_token_of(device, other))
+                && (other.stored_device_id() == Some(&device.id) || device.has_token(&other.address_hash))
         };
         for &intent in intents {
             let record = self.engine.deps.deliveries.without_history().read(&self.owner(), intent).await?;
@@ -68,7 +64,7 @@ impl DeviceLookup<'_> {
             && device.id != planned.device.device
             && !has_moved(device, self.delivery, planned)
             && policy.reroute(device.kind, device.scope()) == policy.reroute(device.kind, planned_scope)
-            && (has_token_of(device, self.delivery) || may_move)
+            && (device.has_token(&self.delivery.address_hash) || may_move)
     }
 
     /// Decides between deliveries that want the same device at once, with a cap of one per notification and device.

@@ -179,7 +179,7 @@ impl OtpService {
         let rules = code_rules(&(self.platform.policy)());
         let (document_key, address_hashes) =
             (request.scope.document_key(caller), self.verifiable_address_hashes(submission));
-        let validity = CodeValidity::load(&self.platform, caller, &request.scope).await?;
+        let validity = CodeValidity::load(self, caller, &request.scope).await?;
         let binding = request.binding.as_deref().map(|text| validity.hash_of_binding(text));
         let new_code = self.generate_code(&validity, binding, &rules, now);
         let issue = |code_state: &mut Option<LoginCodeState>| {
@@ -246,7 +246,7 @@ impl OtpService {
         let (document_key, rules) = (scope.document_key(caller), (self.platform.policy)().login_code_rules);
         // Ignore spaces and hyphens, since users type the code as it is displayed: "482 913".
         let digits = entered_code.replace(|character: char| character.is_whitespace() || character == '-', "");
-        let validity = CodeValidity::load(&self.platform, caller, scope).await?;
+        let validity = CodeValidity::load(self, caller, scope).await?;
         let is_blocked = self.loader.recipients.is_blocked(&caller.owner(), &scope.recipient).await?;
         let binding = binding.map(|text| validity.hash_of_binding(text));
         let attempt_key = derive_notification_id(caller, key, None).0;
@@ -314,7 +314,7 @@ impl OtpService {
     /// [`StoreError`].
     pub async fn status(&self, caller: &Caller, scope: &CodeScope) -> Result<LoginCodeStatus, StoreError> {
         let document_key = scope.document_key(caller);
-        let validity = CodeValidity::load(&self.platform, caller, scope).await?;
+        let validity = CodeValidity::load(self, caller, scope).await?;
         let mut code_state: LoginCodeState = self.platform.vault.get(document_key).await?.unwrap_or_default();
         validity.void_lost_codes(&mut code_state)?;
         validity.void_misdirected_codes(&mut code_state, &BTreeMap::new());

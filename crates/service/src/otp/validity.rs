@@ -1,5 +1,5 @@
-//! Hashes login codes and voids two kinds: those that went to an address which has since left the profile, and those
-//! from before the live store went back, which may have been used since.
+//! Hashes login codes and voids two kinds: those that went to an address or a device which has since left the profile,
+//! and those from before the live store went back, which may have been used since.
 //!
 //! A code's time says whether it is that old. If the clock was set back, a new code can have the time of an old one, so
 //! its hash then includes the loss.
@@ -13,10 +13,12 @@ use belfry_core::platform::Platform;
 use belfry_core::policy::removals::Removals;
 use belfry_core::ports::StoreError;
 use belfry_domain::login_code::LoginCodeState;
+use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, Key, UnixMs};
 use belfry_request::caller::Caller;
+use futures::future::try_join_all;
 
-use super::{CODE_CLASS, CodeScope};
+use super::{CODE_CLASS, CodeScope, OtpService};
 
 pub(super) struct CodeValidity<'a> {
     platform: &'a Platform,
@@ -24,17 +26,34 @@ pub(super) struct CodeValidity<'a> {
     read: GatedRead<'a>,
     last_loss: Option<LastLoss>,
     removals: Removals,
+    /// When the latest code was sent to a device that the recipient no longer has.
+    last_lost_push_at: Option<UnixMs>,
 }
 
 impl<'a> CodeValidity<'a> {
     /// Call this before reading the document.
-    pub async fn load(platform: &'a Platform, caller: &Caller, scope: &CodeScope) -> Result<Self, StoreError> {
+    pub async fn load(service: &'a OtpService, caller: &Caller, scope: &CodeScope) -> Result<Self, StoreError> {
+        let platform = &*service.platform;
         let read = platform.loss_gate.begin_read();
         let last_loss = platform.loss_gate.last_loss();
-        let removals_key = Removals::key(&platform.secret, &caller.owner(), &scope.recipient);
-        let removals = platform.vault.get(removals_key).await.or_else(StoreError::absent_if_missing_key)?;
+        let owner = caller.owner();
         let document_key = scope.document_key(caller);
-        Ok(Self { platform, document_key, read, last_loss, removals: removals.unwrap_or_default() })
+        let removals_key = Removals::key(&platform.secret, &owner, &scope.recipient);
+        let (removals, state) =
+            tokio::join!(platform.vault.get(removals_key), platform.vault.get::<LoginCodeState>(document_key));
+        let removals: Removals = removals.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default();
+        let ids = Vec::from_iter(state?.iter().flat_map(LoginCodeState::notifications));
+        let deliveries = service.deliveries.without_history();
+        let records = try_join_all(ids.into_iter().map(|id| deliveries.read(&owner, id))).await?;
+        let has_device =
+            |record: &NotificationRecord| record.deliveries.iter().any(|own| own.stored_device_id().is_some());
+        let mut pushes = Vec::from_iter(records.into_iter().flatten().filter(has_device));
+        if !pushes.is_empty() {
+            let stored = service.loader.recipients.get_recipient(&owner, &scope.recipient).await?.unwrap_or_default();
+            pushes.retain(|record| removals.has_lost_address_of(record, &stored.devices));
+        }
+        let last_lost_push_at = pushes.iter().map(|record| record.notification.created_at).max();
+        Ok(Self { platform, document_key, read, last_loss, removals, last_lost_push_at })
     }
 
     fn hash(&self, label: &str, text: &str) -> Key {
@@ -73,7 +92,9 @@ impl<'a> CodeValidity<'a> {
         let lifetime = self.lifetime();
         let hashes = Vec::from_iter(state.address_hashes().chain(next_addresses.values()).cloned());
         state.void_codes(|code| {
-            hashes.iter().any(|hash| self.removals.block_reason(hash, code.expires_at.minus(lifetime)).is_some())
+            let issued_at = code.expires_at.minus(lifetime);
+            Some(issued_at) <= self.last_lost_push_at
+                || hashes.iter().any(|hash| self.removals.block_reason(hash, issued_at).is_some())
         });
     }
 
