@@ -9,7 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_directory::destinations::brand_generations::BrandGenerations;
 use belfry_domain::escalation::Escalation;
-use belfry_domain::{ChannelKind, Class};
+use belfry_domain::{ChannelKind, Class, UnixMs};
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
 use belfry_templates::inputs::{Destinations, StoredDestination};
@@ -39,6 +39,7 @@ impl LazyDestinations {
         request: &Node<'_>,
         class: Option<&Class>,
         escalation: Option<&Escalation>,
+        as_of: Option<UnixMs>,
     ) -> Result<(), FieldProblem> {
         let channels = channels_to_fill(to, request, class, escalation);
         let Some(recipient) = to.recipient.as_ref().filter(|_| !channels.is_empty()) else { return Ok(()) };
@@ -56,7 +57,10 @@ impl LazyDestinations {
         let brand = request.member("brand").and_then(Node::text);
         for channel in channels {
             for (id, destination) in stored.iter().filter(|(_, destination)| destination.receives(channel, brand)) {
-                if !to.stored.iter().any(|added| added.channel == channel && added.address == destination.address) {
+                let is_too_new = as_of.is_some() && destination.added_at > as_of;
+                if !is_too_new
+                    && !to.stored.iter().any(|added| added.channel == channel && added.address == destination.address)
+                {
                     to.stored.push(StoredDestination { id: id.clone(), channel, address: destination.address.clone() });
                 }
             }

@@ -2,6 +2,7 @@
 //! request is recognised even if its recipient has changed since.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use belfry_core::message::{Address, Mailbox};
 use belfry_core::person::Person;
@@ -33,7 +34,9 @@ pub struct RequestContext<'a> {
 #[derive(Default)]
 pub struct StoredRecipients {
     by_id: BTreeMap<String, (Recipient, Person)>,
-    pub(super) destinations: Option<LazyDestinations>,
+    pub(super) destinations: Option<Arc<LazyDestinations>>,
+    /// If set, the destinations that were added later are left out.
+    pub(super) destinations_as_of: Option<UnixMs>,
     /// The ids that were deleted after they were chosen. Set only by [`ReferenceLoader::load_chosen_recipients`].
     deleted: BTreeSet<String>,
     /// Whether they were read from a Redis that may have lost their latest changes.
@@ -58,10 +61,11 @@ impl ReferenceLoader {
             let person = Person::new(id, self.vault.readable_identity(&owner, id, &stored.profile));
             recipients.insert(id.clone(), (stored, person));
         }
-        let destinations = Some(LazyDestinations::new(self.vault.clone(), owner, ids));
+        let destinations = Some(Arc::new(LazyDestinations::new(self.vault.clone(), owner, ids)));
         Ok(StoredRecipients {
             by_id: recipients,
             destinations,
+            destinations_as_of: None,
             deleted: BTreeSet::new(),
             may_be_outdated: read.verify().is_err(),
         })
@@ -87,6 +91,34 @@ impl StoredRecipients {
     #[must_use]
     pub fn with_recipient(id: &str, recipient: Recipient) -> Self {
         Self { by_id: [(id.to_owned(), (recipient, Person::default()))].into(), ..Self::default() }
+    }
+
+    /// Returns a set with only this recipient, as `change` leaves them.
+    #[must_use]
+    pub fn with_change(&self, id: &str, change: impl FnOnce(&mut Recipient, &mut Person)) -> Self {
+        let mut stored = self.by_id.get(id).cloned();
+        if let Some((recipient, person)) = &mut stored {
+            change(recipient, person);
+        }
+        Self {
+            by_id: BTreeMap::from_iter(stored.map(|stored| (id.to_owned(), stored))),
+            destinations: self.destinations.clone(),
+            deleted: BTreeSet::new(),
+            ..*self
+        }
+    }
+
+    /// Returns a set with only this recipient, without the [addresses that they got after `at`](belfry_core::policy::address_ages), and
+    /// whether they have any such. Without `knows_device_ages`, all devices stay.
+    #[must_use]
+    pub fn as_of(&self, id: &str, at: UnixMs, knows_device_ages: bool) -> (Self, bool) {
+        let (mut has_later_address, mut had_profile) = (false, false);
+        let earlier = self.with_change(id, |recipient, _| {
+            had_profile = recipient.profile.existed_at(at);
+            has_later_address = recipient.remove_addresses_added_after(at)
+                | (knows_device_ages && recipient.remove_devices_added_after(at));
+        });
+        (Self { destinations_as_of: had_profile.then_some(at), ..earlier }, has_later_address)
     }
 
     /// Whether a recipient was deleted after being chosen. `read_id` is called only if somebody was.

@@ -36,12 +36,19 @@ pub struct Destination {
     /// The hash of the URL that it had before the first rotation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_hash: Option<String>,
+    /// When it got its address. A rotation does not count. Needs store format 0.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub added_at: Option<UnixMs>,
 }
 
 impl Destination {
     /// Takes over the waiting deliveries of the destination that it replaces, if only the URL's secret part changes.
     pub fn inherit_from(&mut self, previous: Self) {
-        if is_url(&self.address) && self.mask == previous.mask && self.brand == previous.brand {
+        let is_rotation = is_url(&self.address) && self.mask == previous.mask && self.brand == previous.brand;
+        if is_rotation || self.hash == previous.hash {
+            self.added_at = previous.added_at;
+        }
+        if is_rotation {
             self.first_hash = previous.first_hash.or(Some(previous.hash.clone())).filter(|hash| *hash != self.hash);
             let hashes = std::iter::once(previous.hash).chain(previous.previous_hashes);
             self.previous_hashes = hashes.filter(|hash| *hash != self.hash).take(MAX_PREVIOUS_HASHES).collect();

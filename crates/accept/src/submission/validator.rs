@@ -284,8 +284,10 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         escalation: Option<&Escalation>,
         to: &mut Destinations,
     ) -> channels::ChannelSelection {
-        if let Some(destinations) = &self.context.request_context.recipients.destinations
-            && let Err(problem) = destinations.fill(to, self.node, class, escalation).await
+        let recipients = self.context.request_context.recipients;
+        if let Some(destinations) = &recipients.destinations
+            && let Err(problem) =
+                destinations.fill(to, self.node, class, escalation, recipients.destinations_as_of).await
         {
             self.problems.add_transient(problem);
             return channels::ChannelSelection::default();

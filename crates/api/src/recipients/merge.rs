@@ -81,7 +81,8 @@ async fn plan(api: &Api, owner: &Owner, people: Vec<(String, InlineRecipient)>) 
 
 async fn write(api: &Api, owner: &Owner, merges: &[PlannedMerge]) -> Result<(), Problem> {
     let writes = merges.iter().map(|merge| merge.write.clone()).collect();
-    api.call_store("put_profile", api.directory.recipients.write_profiles(owner, writes)).await
+    api.call_store("put_profile", api.directory.recipients.write_profiles(owner, writes, api.platform.clock.now()))
+        .await
 }
 
 async fn import_preferences(

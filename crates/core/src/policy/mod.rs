@@ -1,5 +1,6 @@
 //! The configuration for the accept path and the engine, as one value that a reload replaces atomically.
 
+pub mod address_ages;
 pub mod bounces;
 pub mod consent;
 pub mod defaults;

@@ -45,7 +45,8 @@ pub struct Profile {
     /// Caller-defined attributes, used to select audiences.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub attributes: BTreeMap<String, String>,
-    /// When each field was last written, so that a delayed write cannot replace a newer value.
+    /// When each field was last written, so that a delayed write cannot replace a newer value. It also has the times of
+    /// [`crate::policy::address_ages`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub written_at: BTreeMap<String, UnixMs>,
     /// The highest `sequence` with which each field was set or removed.
@@ -109,6 +110,8 @@ pub struct NewDevice {
     pub activity: Option<String>,
     pub push_type: Option<PushType>,
     pub is_self_registered: bool,
+    /// Whether the store's format has [`Device::added_at`].
+    pub keeps_added_at: bool,
     pub token: DeviceToken,
 }
 
@@ -132,6 +135,9 @@ pub struct Device {
     pub token: DeviceToken,
     /// Time of the latest registration, with this or another token. Never moves backwards.
     pub registered_at: UnixMs,
+    /// Time of the first registration, if there has been another. Needs store format 0.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub added_at: Option<UnixMs>,
     #[serde(flatten)]
     pub status: DeviceStatus,
     /// Previous tokens, newest first: at most [`MAX_PREVIOUS_TOKENS`], without duplicates or the current token. Only

@@ -123,6 +123,7 @@ impl NewDestination {
             brand_generation: None,
             previous_hashes: Vec::new(),
             first_hash: None,
+            added_at: None,
             channel,
             hash: address::hash(&platform.secret, channel, &target.0),
             mask: address::mask(channel, &target),

@@ -121,6 +121,7 @@ impl RecipientService {
         let write = ProfileWrite { at, is_new, ..ProfileWrite::new(id.to_owned(), fields.clone()) };
         let mut profile = self.merge(owner, &write, Profile::default())?;
         profile.written_at = [(ALL_FIELDS.to_owned(), write.at)].into();
+        profile.note_address_ages(&stored.profile, self.platform.clock.now());
         let change = ProfileSwap { recipient: write.id, expected: stored.profile, new: profile };
         self.prepare_address_changes(owner, std::slice::from_ref(&change)).await?;
         self.store.put_profile(owner, id, &change.new).await?;
@@ -169,8 +170,8 @@ impl RecipientService {
         Ok(if problems.is_empty() { Ok(merges) } else { Err(problems) })
     }
 
-    /// Applies planned merges, each atomically. They are durable on return.
-    pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>) -> Result<()> {
+    /// Applies planned merges, each atomically. They are durable on return. Their addresses count as added at `added_at`.
+    pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>, added_at: UnixMs) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let bases = self.read_for_merge(owner, &writes).await?;
             let mut attempted = Vec::new();
@@ -185,6 +186,7 @@ impl RecipientService {
                     // Another write has taken the room since the merge was planned.
                     new.attributes.retain(|name, _| expected.attributes.contains_key(name));
                 }
+                new.note_address_ages(&expected, added_at);
                 swaps.push(ProfileSwap { recipient: write.id.clone(), expected, new });
                 attempted.push(write);
             }
@@ -203,7 +205,8 @@ impl RecipientService {
     pub async fn merge_profiles(&self, owner: &Owner, people: Vec<(String, InlineRecipient)>) -> Result<MergePlan> {
         let plan = self.plan_merges(owner, people, None).await?;
         if let Ok(merges) = &plan {
-            self.write_profiles(owner, merges.iter().map(|merge| merge.write.clone()).collect()).await?;
+            let writes = merges.iter().map(|merge| merge.write.clone()).collect();
+            self.write_profiles(owner, writes, self.platform.clock.now()).await?;
         }
         Ok(plan)
     }

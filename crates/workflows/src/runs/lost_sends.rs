@@ -121,6 +121,7 @@ impl Recovery {
             intake: &*self.intake,
             format: &self.format,
             clock: &*self.clock,
+            policy: (self.policy)(),
             caller,
             recipients,
             templates,

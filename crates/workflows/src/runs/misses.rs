@@ -2,7 +2,9 @@
 
 use belfry_core::observe::misses::Miss;
 use belfry_core::policy::Policy;
-use belfry_domain::ending::{MissCause, Subject, UnsentStep, first_required_class, missed_address, unsent_steps};
+use belfry_domain::ending::{
+    Ending, MissCause, Subject, UnsentStep, first_required_class, missed_address, unsent_steps,
+};
 use belfry_domain::workflow::{StepOutcome, TEST_SUFFIX};
 
 use super::record::ActiveRun;
@@ -83,7 +85,16 @@ impl ActiveRun {
         {
             unsaved.misses.extend(self.trigger.miss(class, cause, 1));
         }
-        if let Some(step) = missed_address(&steps) {
+        // An earlier message does not excuse this, because the step's condition has found that it was not enough.
+        let is_denied = |step: &&UnsentStep<'_>| {
+            Some(step.step) == self.step_denied_later_address
+                && step.outcome == StepOutcome::NoAddress
+                && state.sends().all(|index| index < step.step)
+        };
+        if let Some(step) = steps.iter().find(is_denied) {
+            let step = UnsentStep { ending: Ending::Missed(MissCause::NoAddress), ..*step };
+            unsaved.misses.extend(self.trigger.step_miss(&step, policy));
+        } else if let Some(step) = missed_address(&steps) {
             let has_other_message = state.sends().next().is_some() || state.first_step > 0 || state.batch().is_some();
             // A failed run's due time is taken: it says when to discard the run.
             unsaved.needs_reach_check = has_other_message && !self.record.value.is_dead_letter();

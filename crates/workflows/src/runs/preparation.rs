@@ -1,18 +1,22 @@
 //! Prepares the notification of a `send` step. A channel that cannot be used is left out, and the notification records
 //! why.
 
+use std::sync::Arc;
+
 use belfry_accept::brands::LoadedBrands;
 use belfry_accept::channels::unusable_channel_reason;
 use belfry_accept::rollout::should_await_rollout;
 use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_accept::templates::LoadedTemplates;
 use belfry_accept::{Candidate, DerivedIntent, Intake, StepIntent};
+use belfry_core::policy::Policy;
+use belfry_core::policy::address_ages::ADDRESS_AGES_FEATURE;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::records::Result;
 use belfry_core::store_format::FormatGate;
 use belfry_domain::UnixMs;
-use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
+use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin, is_guest};
 use belfry_domain::workflow::{RunEnd, RunError, SendStep};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
@@ -30,6 +34,7 @@ pub(super) struct SendPreparer<'a> {
     pub intake: &'a dyn Intake,
     pub format: &'a FormatGate,
     pub clock: &'a dyn Clock,
+    pub policy: Arc<Policy>,
     pub caller: &'a Caller,
     pub recipients: StoredRecipients,
     pub templates: LoadedTemplates,
@@ -39,9 +44,22 @@ pub(super) struct SendPreparer<'a> {
 
 impl SendPreparer<'_> {
     /// Builds and validates the step's notification. Returns `None` if the step is not a `send` step.
-    pub async fn prepare(&self, pending: &PendingSend) -> Option<Candidate> {
+    pub async fn prepare(&self, pending: &mut PendingSend) -> Option<Candidate> {
+        let is_sensitive = self.policy.is_sensitive(&pending.send_step()?.1.class);
+        let run = &mut pending.run;
+        if !is_sensitive || is_guest(run.recipient()) {
+            return self.prepare_for(pending, &self.recipients).await;
+        }
+        let triggered_at = run.sources().iter().map(|trigger| trigger.state.created_at).min()?;
+        let knows_device_ages = self.format.permits(ADDRESS_AGES_FEATURE, self.clock).await;
+        let (recipients, has_later_address) = self.recipients.as_of(run.recipient(), triggered_at, knows_device_ages);
+        run.step_denied_later_address = has_later_address.then_some(pending.step);
+        self.prepare_for(pending, &recipients).await
+    }
+
+    async fn prepare_for(&self, pending: &PendingSend, recipients: &StoredRecipients) -> Option<Candidate> {
         let (_, send) = pending.send_step()?;
-        let candidate = self.prepare_on(pending, &send.channels, &SkippedChannels::new()).await?;
+        let candidate = self.prepare_on(pending, recipients, &send.channels, &SkippedChannels::new()).await?;
         if send.channels.len() < 2
             || !candidate.problems().iter().any(|problem| skip_reason(problem).is_some())
             || self.should_await_rollout(pending, candidate.problems()).await
@@ -52,7 +70,7 @@ impl SendPreparer<'_> {
         let mut skipped = SkippedChannels::new();
         let mut usable_channels = Vec::new();
         for channel in &send.channels {
-            let alone = self.prepare_on(pending, std::slice::from_ref(channel), &skipped).await?;
+            let alone = self.prepare_on(pending, recipients, std::slice::from_ref(channel), &skipped).await?;
             match alone.problems().first().map(skip_reason) {
                 None => usable_channels.push(channel.clone()),
                 Some(Some(reason)) => skipped.extend([(channel.clone(), reason)]),
@@ -62,7 +80,7 @@ impl SendPreparer<'_> {
         if usable_channels.is_empty() {
             return Some(candidate);
         }
-        self.prepare_on(pending, &usable_channels, &skipped).await
+        self.prepare_on(pending, recipients, &usable_channels, &skipped).await
     }
 
     /// Whether another node may soon be able to send on every channel. None could send a message that is too large.
@@ -76,6 +94,7 @@ impl SendPreparer<'_> {
     async fn prepare_on(
         &self,
         pending: &PendingSend,
+        recipients: &StoredRecipients,
         channels: &[String],
         skipped: &SkippedChannels,
     ) -> Option<Candidate> {
@@ -95,12 +114,7 @@ impl SendPreparer<'_> {
             expires_at: pending.expires_at,
         };
         let brands: LoadedBrands = content.brand.clone().into_iter().collect();
-        let context = RequestContext {
-            caller: self.caller,
-            recipients: &self.recipients,
-            brands: &brands,
-            templates: &self.templates,
-        };
+        let context = RequestContext { caller: self.caller, recipients, brands: &brands, templates: &self.templates };
         let results = self.stand_in_results.clone().or_else(|| run.results_json());
         let actors = &actors_of(run.sources().iter().map(|trigger| &trigger.content)).with_steps(results);
         let waiter = run.trigger.workflow.waiter(run.id(), pending.step);
@@ -144,12 +158,14 @@ impl Sends {
             intake: &*self.intake,
             format: &self.format,
             clock: &*self.clock,
+            policy: (self.progress.policy)(),
             caller: &caller,
             recipients,
             templates,
             stand_in_results,
         };
-        let candidate = preparer.prepare_on(&pending, &send.channels, &SkippedChannels::new()).await;
+        let candidate =
+            preparer.prepare_on(&pending, &preparer.recipients, &send.channels, &SkippedChannels::new()).await;
         Ok(candidate.map(|candidate| candidate.problems().to_vec()).unwrap_or_default())
     }
 

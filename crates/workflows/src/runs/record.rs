@@ -197,6 +197,9 @@ pub(crate) struct ActiveRun {
     pub retry_at: Option<UnixMs>,
     /// Set if the run has ended, and is due for a [reach check](super::reach_check) at this time.
     pub reach_check_at: Option<UnixMs>,
+    /// The last `send` step that this worker has prepared, if it was kept from an address that is newer than the
+    /// trigger.
+    pub step_denied_later_address: Option<u8>,
     pub step_data: Option<Arc<StepData>>,
     /// The [`Self::sources`] for which an `exit_on` event has arrived. Empty until [`load_exits`].
     pub exits: BTreeMap<TriggerId, RunEnd>,
@@ -218,6 +221,7 @@ impl ActiveRun {
             progress_check_at: None,
             retry_at: None,
             reach_check_at: None,
+            step_denied_later_address: None,
             step_data: None,
             exits: BTreeMap::new(),
             read_at: UnixMs(0),

@@ -222,7 +222,8 @@ impl StepRunner {
         self.stop_if_diverged(run, action).boxed().await.inspect_err(|error| self.records.report(error.clone()))
     }
 
-    /// In an at-most-once class, the expiry counts from when the step was due, or else from the run's redrive.
+    /// In an at-most-once or a sensitive class, the expiry counts from when the step was due, or else from the run's
+    /// redrive.
     fn plan_send(
         &self,
         run: ActiveRun,
@@ -232,8 +233,9 @@ impl StepRunner {
     ) -> PendingSend {
         let SendNotification { step, id, send: SendStep { class, .. }, collapse, expires_at, due_since } = send;
         let policy = (self.progress.policy)();
+        let is_sensitive = policy.is_sensitive(class);
         let deadline = due_since.and_then(|since| {
-            let class = policy.classes.get(class).filter(|class| class.is_at_most_once())?;
+            let class = policy.classes.get(class).filter(|class| class.is_at_most_once() || is_sensitive)?;
             let since = allow_for_extended_wait(&run.trigger.workflow, run.state(), since);
             Some(redriven_at.map_or(since, |at| at.max(since)).plus(class.expiry))
         });

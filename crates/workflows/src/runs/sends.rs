@@ -221,12 +221,13 @@ impl Sends {
             intake: &*self.intake,
             format: &self.format,
             clock: &*self.clock,
+            policy: (self.progress.policy)(),
             caller: &caller,
             recipients,
             templates,
             stand_in_results: None,
         };
-        let prepare = |send: PendingSend| async { (preparer.prepare(&send).await, send) };
+        let prepare = |mut send: PendingSend| async { (preparer.prepare(&mut send).await, send) };
         let mut preparations = stream::iter(sends).map(prepare).buffered(MAX_CONCURRENT_RENDERS).enumerate();
         while let Some((index, (candidate, send))) = preparations.next().await {
             // Yield regularly: preparing all these sends takes as long as serving many API requests, and sockets may

@@ -131,7 +131,7 @@ impl TriggerPeople {
         let owner = record.value.owner();
         let created_at = record.value.created_at;
         let new_ids: Vec<String> = writes.iter().filter(|write| write.is_new).map(|write| write.id.clone()).collect();
-        self.recipients.write_profiles(&owner, writes).await?;
+        self.recipients.write_profiles(&owner, writes, created_at).await?;
         record.value.due_at = self.clock.now();
         let is_saved = self.trigger_records.save_trigger(record).await;
         if is_saved != Ok(true) {

@@ -148,6 +148,7 @@ fn sample_recipient_with_devices() -> StoredRecipients {
         is_self_registered: false,
         token: DeviceToken { token: Address("sample".to_owned()), hash: String::new(), mask: String::new() },
         registered_at: UnixMs(0),
+        added_at: None,
         status: DeviceStatus::Live,
         previous_tokens: Vec::new(),
     };

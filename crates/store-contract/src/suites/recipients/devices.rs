@@ -70,6 +70,7 @@ async fn a_registration_is_stored_unchanged(h: Harness) {
             is_self_registered: false,
             token: new_device.token.clone(),
             registered_at: START,
+            added_at: None,
             status: DeviceStatus::Live,
             previous_tokens: Vec::new(),
         };

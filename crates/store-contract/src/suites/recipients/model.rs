@@ -74,6 +74,7 @@ impl Model {
             is_self_registered: false,
             token: new_device.token.clone(),
             registered_at: previous_device.map_or(now, |previous_device| previous_device.registered_at.max(now)),
+            added_at: None,
             status: DeviceStatus::Live,
             previous_tokens,
         };
