@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use belfry_core::message::{Address, Mailbox};
-use belfry_core::person::Person;
+use belfry_core::person::{Identity, Person};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::recipients::{Profile, Recipient};
+use belfry_directory::recipients::patch::ProfilePatch;
 use belfry_domain::device::{DeviceStatus, SkippedDevice};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::caller::Caller;
@@ -94,8 +95,7 @@ impl StoredRecipients {
     }
 
     /// Returns a set with only this recipient, as `change` leaves them.
-    #[must_use]
-    pub fn with_change(&self, id: &str, change: impl FnOnce(&mut Recipient, &mut Person)) -> Self {
+    fn with_change(&self, id: &str, change: impl FnOnce(&mut Recipient, &mut Person)) -> Self {
         let mut stored = self.by_id.get(id).cloned();
         if let Some((recipient, person)) = &mut stored {
             change(recipient, person);
@@ -108,7 +108,17 @@ impl StoredRecipients {
         }
     }
 
-    /// Returns a set with only this recipient, without the [addresses that they got after `at`](belfry_core::policy::address_ages), and
+    /// Returns a set with only this guest, as a trigger describes them.
+    #[must_use]
+    pub fn with_guest(&self, id: &str, patch: &ProfilePatch) -> Self {
+        self.with_change(id, |guest, person| {
+            let mut identity = Identity { name: person.name.take(), avatar_url: person.avatar_url.take() };
+            patch.describe_guest(guest, &mut identity);
+            *person = Person::new(id, identity);
+        })
+    }
+
+    /// Returns a set with only this recipient, without the addresses that they got after `at`, and
     /// whether they have any such. Without `knows_device_ages`, all devices stay.
     #[must_use]
     pub fn as_of(&self, id: &str, at: UnixMs, knows_device_ages: bool) -> (Self, bool) {

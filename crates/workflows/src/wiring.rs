@@ -133,9 +133,7 @@ fn storage(deps: &WorkflowDeps) -> Storage {
         trigger_records: trigger_records.clone(),
         recipients: deps.services.directory.recipients.clone(),
         content_check: deps.services.deps.content_check.clone(),
-        vault: deps.services.platform.vault.clone(),
-        clock: deps.services.platform.clock.clone(),
-        policy: deps.services.platform.policy.clone(),
+        platform: deps.services.platform.clone(),
     });
     Storage { records, versions, trigger_records, run_events, run_records, attachments, people }
 }
@@ -160,6 +158,7 @@ fn steps(deps: &WorkflowDeps, storage: &Storage) -> Steps {
     });
     let conditions = Arc::new(Conditions {
         downtime: Downtime::default(),
+        vault: deps.services.platform.vault.clone(),
         progress: progress.clone(),
         sandbox: deps.services.loader.sandbox().clone(),
         definitions: deps.definitions.clone(),

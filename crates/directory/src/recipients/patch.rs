@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use belfry_core::person::Identity;
-use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile};
+use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile, Recipient};
 use belfry_domain::UnixMs;
 use belfry_request::address;
 use belfry_request::json::Node;
@@ -77,6 +77,44 @@ impl ProfilePatch {
 
     pub(super) fn touches_identity(&self) -> bool {
         self.fields.contains_key("name") || self.fields.contains_key("avatar_url")
+    }
+
+    #[must_use]
+    pub fn phone(&self) -> Option<&str> {
+        self.fields.get("phone")?.as_deref()
+    }
+
+    pub fn forget_phone(&mut self) {
+        self.fields.remove("phone");
+    }
+
+    /// Returns the name, or else the one in the email address.
+    #[must_use]
+    pub fn name(&self) -> Option<String> {
+        let in_email = || address::parse_stored_mailbox(self.email()?).ok()?.name;
+        self.fields.get("name").cloned().flatten().or_else(in_email)
+    }
+
+    /// Whether it says more of a guest than their id does.
+    pub(super) fn describes_guest(&self) -> bool {
+        self.fields.len() > 1 || self.name().is_some()
+    }
+
+    /// Whether this trigger's guest is another person than the stored one, who has the same email address.
+    pub(super) fn names_other_guest(&self, profile: &Profile, identity: &Identity) -> bool {
+        let stored_name = identity.name.as_ref().or_else(|| profile.email.as_ref()?.name.as_ref());
+        self.email().is_some() && profile.email.is_some() && self.name().is_some_and(|name| Some(&name) != stored_name)
+    }
+
+    /// Turns the stored guest into the one that this patch describes. The stored one fills in the rest only if the name is
+    /// absent or the same.
+    pub fn describe_guest(&self, guest: &mut Recipient, identity: &mut Identity) {
+        if self.names_other_guest(&guest.profile, identity) {
+            *guest = Recipient::default();
+            *identity = Identity::default();
+        }
+        guest.profile.sequences.clear();
+        self.apply_after(&BTreeMap::new(), &mut guest.profile, identity, UnixMs(0));
     }
 
     /// Adds a later patch of the same profile, with the same sequence.

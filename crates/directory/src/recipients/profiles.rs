@@ -10,6 +10,7 @@ use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile, ProfileSwap, Recipient};
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
 use belfry_domain::UnixMs;
+use belfry_domain::notification::is_guest;
 use belfry_request::fields::FieldProblem;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,12 @@ impl ProfileWrite {
         [&self.patch].into_iter().chain(&self.later_patches)
     }
 
+    /// Returns what the request says of a guest, if that is more than their address.
+    #[must_use]
+    pub fn guest_description(&self) -> Option<&ProfilePatch> {
+        self.patches().last().filter(|patch| is_guest(&self.id) && patch.email().is_some() && patch.describes_guest())
+    }
+
     #[must_use]
     pub fn has_sequence(&self) -> bool {
         self.patches().any(|patch| patch.sequence.is_some())
@@ -55,7 +62,8 @@ impl ProfileWrite {
 
     fn add_patch(&mut self, patch: ProfilePatch) {
         let last = self.later_patches.last_mut().unwrap_or(&mut self.patch);
-        if last.is_empty() {
+        let is_other_guest = is_guest(&self.id) && patch.name().is_some() && patch.name() != last.name();
+        if last.is_empty() || is_other_guest {
             *last = patch;
         } else if last.sequence == patch.sequence || patch.is_empty() {
             last.extend(patch);
@@ -254,9 +262,16 @@ impl RecipientService {
         let vault = &self.platform.vault;
         let written_at = profile.written_at.clone();
         let apply = |profile: &mut Profile, identity: &mut Identity| {
-            write.patches().for_each(|patch| patch.apply_after(&written_at, profile, identity, write.at));
+            for patch in write.patches() {
+                if !is_guest(&write.id) || !patch.names_other_guest(profile, identity) {
+                    patch.apply_after(&written_at, profile, identity, write.at);
+                } else if written_at.get("email") < Some(&write.at) {
+                    // The stored guest is one person, so that nobody gets another's phone number.
+                    patch.as_replacement().apply_after(&written_at, profile, identity, write.at);
+                }
+            }
         };
-        if !write.patches().any(ProfilePatch::touches_identity) {
+        if !write.patches().any(ProfilePatch::touches_identity) && !is_guest(&write.id) {
             apply(&mut profile, &mut Identity::default());
             return Ok(profile);
         }

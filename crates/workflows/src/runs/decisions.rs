@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
+use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::recipients::RecipientStore;
@@ -30,6 +31,7 @@ pub(crate) struct Conditions {
     pub sandbox: Sandbox,
     pub definitions: Arc<Definitions>,
     pub records: Arc<Records>,
+    pub vault: Arc<Vault>,
     pub recipients: Arc<dyn RecipientStore>,
     pub clock: Arc<dyn Clock>,
 }
@@ -132,7 +134,7 @@ impl Conditions {
         let downtime_ended_at = self.downtime.ended_at();
         self.evaluate_for_run(run, |evaluator| {
             let no_data = StepData::default();
-            let batch_identity = run.trigger.content.batch_identity();
+            let batch_identity = run.batch_identity();
             decide(&RunFacts {
                 tenant: &run.trigger.state.tenant,
                 environment: &run.trigger.state.environment,
@@ -163,7 +165,11 @@ impl Conditions {
     }
 
     pub(super) async fn load_profile(&self, run: &mut ActiveRun) -> Result<()> {
-        let recipient = self.recipients.get_recipient(&run.trigger.state.owner(), run.recipient()).await?;
+        let owner = run.trigger.state.owner();
+        let mut recipient = self.recipients.get_recipient(&owner, run.recipient()).await?;
+        if let Some((patch, guest)) = run.guest().zip(recipient.as_mut()) {
+            patch.describe_guest(guest, &mut self.vault.readable_identity(&owner, run.recipient(), &guest.profile));
+        }
         run.profile = recipient.map(|recipient| recipient.profile);
         Ok(())
     }

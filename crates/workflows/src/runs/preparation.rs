@@ -16,7 +16,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::records::Result;
 use belfry_core::store_format::FormatGate;
 use belfry_domain::UnixMs;
-use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin, is_guest};
+use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
 use belfry_domain::workflow::{RunEnd, RunError, SendStep};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
@@ -47,7 +47,11 @@ impl SendPreparer<'_> {
     pub async fn prepare(&self, pending: &mut PendingSend) -> Option<Candidate> {
         let is_sensitive = self.policy.is_sensitive(&pending.send_step()?.1.class);
         let run = &mut pending.run;
-        if !is_sensitive || is_guest(run.recipient()) {
+        if let Some(patch) = run.guest() {
+            let recipients = self.recipients.with_guest(run.recipient(), patch);
+            return self.prepare_for(pending, &recipients).await;
+        }
+        if !is_sensitive {
             return self.prepare_for(pending, &self.recipients).await;
         }
         let triggered_at = run.sources().iter().map(|trigger| trigger.state.created_at).min()?;

@@ -35,7 +35,6 @@ use belfry_templates::conditions::RunVariables;
 use super::attachments::TriggerAttachments;
 use super::audience::Audience;
 use super::cancellation::Cancellations;
-use super::copies::Copies;
 use super::fan_out::FanOuts;
 use super::lost_triggers::continue_lost_trigger;
 use super::people::{TriggerPeople, explain_nameless_actor};
@@ -309,6 +308,7 @@ impl Triggers {
             labels: std::mem::take(&mut request.labels),
             copies,
             categories,
+            guests: BTreeMap::new(),
             named_runs: request.audience.named_runs(arrival.id, &workflow),
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
@@ -465,7 +465,7 @@ impl Triggers {
             created_at: now,
             window: window.unwrap_or(policy.record_retention),
             shorter_windows: classes.iter().map(|class| (class.name.clone(), class.dedup_window.as_secs())).collect(),
-            lists: lists.map(|list| list.key).chain(content.copies.iter().flat_map(Copies::lists)).collect(),
+            lists: lists.map(|list| list.key).chain(content.address_lists()).collect(),
             is_bulk: content.attachments.as_ref().is_some_and(|attachments| attachments.need_pacing(&request.audience)),
             event_position: awaits_events.then(|| cancel_list.map_or(0, position_of)),
             phase: Phase::FanOut(request.audience),

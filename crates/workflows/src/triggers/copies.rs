@@ -1,4 +1,5 @@
-//! A trigger's Cc and Bcc addresses. The trigger is listed under a keyed hash of each, so that an erasure finds it.
+//! A trigger's Cc and Bcc addresses. The trigger is listed under a keyed hash of each, and of each guest's phone
+//! number, so that an erasure finds it.
 
 use std::collections::BTreeSet;
 
@@ -70,7 +71,7 @@ impl Copies {
         self.fields().next().map(|(name, _)| name)
     }
 
-    pub fn lists(&self) -> impl Iterator<Item = Key> {
+    fn lists(&self) -> impl Iterator<Item = Key> {
         self.cc.iter().chain(&self.bcc).map(|copy| copy.list)
     }
 
@@ -91,6 +92,13 @@ impl Copies {
         self.cc.retain(|copy| copy.list != list);
         self.bcc.retain(|copy| copy.list != list);
         self.field_name().is_some().then_some(self)
+    }
+}
+
+impl TriggerContent {
+    pub fn address_lists(&self) -> BTreeSet<Key> {
+        let phones = self.guests.values().filter_map(|guest| guest.phone_list);
+        self.copies.iter().flat_map(Copies::lists).chain(phones).collect()
     }
 }
 
@@ -127,7 +135,8 @@ impl Triggers {
 }
 
 impl TriggerErasure {
-    /// Removes the addresses with these hashes from the Cc and Bcc of every trigger. The triggers go on without them.
+    /// Removes the addresses with these hashes from the Cc, the Bcc and the guests of every trigger. The triggers go on
+    /// without them.
     pub(crate) async fn erase_copies(&self, owner: &Owner, address_hashes: &[String]) -> Result<()> {
         for hash in address_hashes {
             let list = List::triggers_with_copy(owner, hash);
@@ -153,6 +162,10 @@ impl TriggerErasure {
                 let Some(mut content) = content? else { continue };
                 state.value.lists.retain(|key| *key != list);
                 content.value.copies = content.value.copies.take().and_then(|copies| copies.without(list));
+                for guest in content.value.guests.values_mut().filter(|guest| guest.phone_list == Some(list)) {
+                    guest.patch.forget_phone();
+                    guest.phone_list = None;
+                }
                 let mut change = Change::default();
                 self.trigger_records.put_trigger(&mut change, &mut state);
                 self.records.put(&mut change, &mut content, None, |_| Index::default());

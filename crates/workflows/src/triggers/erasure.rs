@@ -7,6 +7,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Change, Index, Records, Result, Tracked};
 use belfry_domain::Key;
+use belfry_domain::notification::is_guest;
 use belfry_domain::workflow::{MAX_STEPS, RunId, TriggerId};
 use belfry_service::workflows::ERASED_ACTOR;
 
@@ -31,6 +32,7 @@ impl TriggerContent {
         self.only_recipient = None;
         self.labels = Labels::default();
         self.copies = None;
+        self.guests.clear();
         "{}".clone_into(&mut self.data);
         if let Program::Notification(notification) = &mut self.program {
             notification.members.clear();
@@ -76,6 +78,9 @@ impl TriggerErasure {
             if !was_listed && audience.topics.is_empty() {
                 continue;
             }
+            if was_listed && !self.erase_guest(id, person).await? {
+                return Ok(false);
+            }
             tombstones.push(plan_tombstone_if_absent(&self.records, RunId::new(id, person), record.value.window));
             if record.value.cancelled_runs.insert(erasure_mark(id)) || was_listed {
                 let mut change = Change::default();
@@ -86,6 +91,20 @@ impl TriggerErasure {
         // A conflict means that the run exists, and it is erased with the person's other runs.
         self.records.commit_all(tombstones).await?;
         self.records.commit_all(changes).await
+    }
+
+    /// Removes what a trigger says of a guest. Returns `false` if another writer changed the trigger first.
+    async fn erase_guest(&self, id: TriggerId, person: &str) -> Result<bool> {
+        if !is_guest(person) {
+            return Ok(true);
+        }
+        let Some(mut content) = self.records.get::<TriggerContent>(content_key(id)).await? else { return Ok(true) };
+        if content.value.guests.remove(person).is_none() {
+            return Ok(true);
+        }
+        let mut change = Change::default();
+        self.records.put(&mut change, &mut content, None, |_| Index::default());
+        self.records.commit_all(vec![change]).await
     }
 
     /// Removes a person from a page of the triggers that name them, and returns whether none is left.
@@ -125,6 +144,9 @@ impl TriggerErasure {
     /// Cancels a trigger and deletes its data if its fan-out has finished and only `person` has runs. Returns `false` if
     /// another writer changed the trigger first.
     pub(crate) async fn erase_data_unless_shared(&self, id: TriggerId, person: &str) -> Result<bool> {
+        if !self.erase_guest(id, person).await? {
+            return Ok(false);
+        }
         let Some(mut state) = self.records.get::<TriggerState>(id.0).await? else { return Ok(true) };
         if matches!(state.value.phase, Phase::FanOut(_)) {
             return Ok(true);

@@ -1,16 +1,55 @@
-//! Recognises a guest whom a trigger also reaches by id, so that they get one run. An address alone never selects a
-//! recipient, because a profile's address may be unverified.
+//! A trigger's guests. One whom it also reaches by id is recognised, so that they get one run. An address alone never
+//! selects a recipient, because a profile's address may be unverified.
 
 use std::collections::BTreeSet;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_core::records::Result;
 use belfry_directory::recipients::guests::is_guest;
+use belfry_directory::recipients::patch::ProfilePatch;
 use belfry_domain::workflow::Workflow;
+use belfry_domain::{ChannelKind, Key, KeyKind, derive_key};
+use belfry_request::address;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::people::TriggerPeople;
 use super::request::TriggerRequest;
+use crate::lists::List;
+use crate::runs::record::ActiveRun;
+
+/// What a trigger says of a guest. Its run uses this, because other people may be stored under the same email address.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Guest {
+    pub patch: ProfilePatch,
+    /// The key of [`List::triggers_with_copy`] for their phone number, by which an erasure finds it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phone_list: Option<Key>,
+}
+
+impl Guest {
+    pub(super) fn new(secret: &Secret, owner: &Owner, patch: &ProfilePatch) -> Self {
+        let phone = patch.phone().and_then(|text| address::parse_phone(text).ok());
+        let hash = phone.map(|number| address::hash(secret, ChannelKind::Sms, &number.0));
+        Self { patch: patch.clone(), phone_list: hash.map(|hash| List::triggers_with_copy(owner, &hash).key) }
+    }
+}
+
+impl ActiveRun {
+    /// The items of a batch have guests of the same name.
+    pub fn guest(&self) -> Option<&ProfilePatch> {
+        self.trigger.content.guests.get(self.recipient()).map(|guest| &guest.patch)
+    }
+
+    /// Identifies what runs must have in common to share a batch.
+    pub fn batch_identity(&self) -> Option<String> {
+        let of_trigger = self.trigger.content.batch_identity();
+        let Some(name) = self.guest().and_then(ProfilePatch::name) else { return of_trigger };
+        Some(json!([of_trigger, derive_key(KeyKind::Trigger, &[name.as_bytes()])]).to_string())
+    }
+}
 
 impl TriggerPeople {
     /// Replaces each guest with the named, excluded or subscribed recipient who has their address.

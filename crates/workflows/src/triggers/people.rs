@@ -7,10 +7,8 @@ use std::sync::Arc;
 use belfry_accept::content_check::ContentCheck;
 use belfry_accept::templates::LoadedTemplates;
 use belfry_core::crypto::actors::FrozenActor;
-use belfry_core::crypto::vault::Vault;
 use belfry_core::person::Person;
-use belfry_core::policy::PolicySource;
-use belfry_core::ports::clock::Clock;
+use belfry_core::platform::Platform;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::records::{Result, Tracked};
@@ -22,6 +20,7 @@ use belfry_request::fields::FieldProblem;
 use belfry_service::workflows::ERASED_ACTOR;
 use belfry_templates::people::{People, PeopleUsed};
 
+use super::guests::Guest;
 use super::record::{Phase, TriggerContent, TriggerRecords, TriggerState};
 use super::request::TriggerRequest;
 
@@ -54,9 +53,7 @@ pub(crate) struct TriggerPeople {
     pub recipients: Arc<RecipientService>,
     pub topics: Arc<dyn TopicStore>,
     pub content_check: Arc<dyn ContentCheck>,
-    pub vault: Arc<Vault>,
-    pub clock: Arc<dyn Clock>,
-    pub policy: PolicySource,
+    pub platform: Arc<Platform>,
 }
 
 impl TriggerPeople {
@@ -97,10 +94,11 @@ impl TriggerPeople {
             None => BTreeSet::new(),
         };
         request.audience.recipients.retain(|id| !deleted.contains(id));
-        let policy = (self.policy)();
+        let policy = (self.platform.policy)();
         for PlannedMerge { write, is_change, renews_times, merged, .. } in merges {
             if content.actor.as_ref() == Some(&write.id) {
-                let mut actor = Person::new(&write.id, self.vault.readable_identity(owner, &write.id, &merged.profile));
+                let mut actor =
+                    Person::new(&write.id, self.platform.vault.readable_identity(owner, &write.id, &merged.profile));
                 if used.iter().any(|used| used.actor && used.attributes) {
                     actor.attributes = merged.profile.attributes;
                 }
@@ -110,6 +108,11 @@ impl TriggerPeople {
                 if write.id == ERASED_ACTOR {
                     content.frozen_actor = Some(FrozenActor::default());
                 }
+            }
+            if let Some(patch) = write.guest_description().filter(|_| request.audience.recipients.contains(&write.id))
+                && self.platform.format_permits("keeping guests apart who share an email address").await
+            {
+                content.guests.insert(write.id.clone(), Guest::new(&self.platform.secret, owner, patch));
             }
             let needs_write = is_change || renews_times;
             if needs_write
@@ -132,7 +135,7 @@ impl TriggerPeople {
         let created_at = record.value.created_at;
         let new_ids: Vec<String> = writes.iter().filter(|write| write.is_new).map(|write| write.id.clone()).collect();
         self.recipients.write_profiles(&owner, writes, created_at).await?;
-        record.value.due_at = self.clock.now();
+        record.value.due_at = self.platform.clock.now();
         let is_saved = self.trigger_records.save_trigger(record).await;
         if is_saved != Ok(true) {
             // An erasure may have changed the trigger after it was read.

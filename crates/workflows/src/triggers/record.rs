@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use super::attachments::Attachments;
 use super::audience::{Audience, SkippedRecipients};
 use super::copies::Copies;
+use super::guests::Guest;
 use super::labels::Labels;
 use super::replacement::Replacement;
 use crate::WORK_LEASE;
@@ -212,6 +213,9 @@ pub(crate) struct TriggerContent {
     /// For `drop_muted`: the runs of the recipients who were named beside `topics`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub named_runs: BTreeSet<RunId>,
+    /// By id. Needs store format 0.8.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub guests: BTreeMap<String, Guest>,
 }
 
 impl JsonRecord for TriggerContent {}
