@@ -107,6 +107,7 @@ impl ProviderFactory {
             record_retention: parts.record_retention,
             legacy_email_format: config.engine.legacy_email_format,
             senders: config.allowed_senders(),
+            has_sinks: !config.sinks.is_empty(),
             reply_sinks: config.sinks_for(SinkEventKind::Reply),
         })
     }

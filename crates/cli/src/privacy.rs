@@ -107,22 +107,24 @@ pub async fn erase(context: &CommandContext, args: &EraseArgs) -> anyhow::Result
     }
     match context.output.format {
         Format::Json => print_json(&erasure)?,
-        Format::Table => print(&format_erasure(&erasure))?,
+        Format::Table => print(&format_erasure(&erasure, args.subject.recipient.is_some()))?,
     }
     Ok(if erasure["left"].as_array().is_none_or(Vec::is_empty) { Exit::Ok } else { Exit::Findings })
 }
 
-fn format_erasure(erasure: &Value) -> String {
+fn format_erasure(erasure: &Value, has_recipient: bool) -> String {
+    let left_heading = if has_recipient {
+        "Not erased, because it belongs or may belong to someone else"
+    } else {
+        "Still stored, because it may belong to someone else (a recipient has lost these addresses and their messages)"
+    };
     let mut text = String::from("Erased.\n");
     let count_fields =
         "notifications cancelled profiles devices schedules dead_letters outbox_messages replies suppressions_kept";
     for name in count_fields.split(' ').filter(|name| erasure.get(name).is_some()) {
         text += &format!("  {:<18} {}\n", name.replace('_', " "), erasure[name]);
     }
-    for (name, heading) in [
-        ("left", "Not erased, because it belongs or may belong to someone else"),
-        ("out_of_reach", "Cannot be erased by Belfry"),
-    ] {
+    for (name, heading) in [("left", left_heading), ("out_of_reach", "Cannot be erased by Belfry")] {
         let entries = erasure[name].as_array().into_iter().flatten().filter_map(Value::as_str);
         let lines: String = entries.map(|entry| format!("  - {}\n", entry.replace(char::is_control, " "))).collect();
         if !lines.is_empty() {
@@ -137,6 +139,12 @@ fn format_erasure(erasure: &Value) -> String {
 struct PersonalDataExport {
     recipient: Option<Box<RawValue>>,
     preferences: Option<Box<RawValue>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    block: Option<Box<RawValue>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    guests: Vec<Box<RawValue>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    destinations: Vec<Box<RawValue>>,
     inbox: Vec<Box<RawValue>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     topics: Vec<Box<RawValue>>,
@@ -166,6 +174,9 @@ pub async fn export(context: &CommandContext, args: &ExportArgs) -> anyhow::Resu
         let page: PersonalDataExport = serde_json::from_str(&response.text)?;
         (merged_export.recipient, merged_export.preferences) =
             (merged_export.recipient.or(page.recipient), merged_export.preferences.or(page.preferences));
+        merged_export.block = merged_export.block.or(page.block);
+        merged_export.guests.extend(page.guests);
+        merged_export.destinations.extend(page.destinations);
         merged_export.inbox.extend(page.inbox);
         merged_export.topics.extend(page.topics);
         merged_export.runs.extend(page.runs);

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::generation::environment_name;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::recipients::Recipient;
 use belfry_core::ports::topics::TopicPage;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::NotificationRecord;
@@ -23,6 +25,7 @@ use utoipa::ToSchema;
 
 use self::export_position::ExportPosition;
 use self::workflows::{ExportedWorkflowRun, ExportedWorkflowStepData, ExportedWorkflowTrigger};
+use crate::Api;
 use crate::annotations::BodyProblems;
 use crate::inbox::InboxMessage;
 use crate::notifications::view::{DetailLevel, NotificationView, WaitContext};
@@ -192,6 +195,11 @@ pub struct ExportPage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub recipient: Option<RecipientView>,
+    /// On the first page, the guests that are stored under the person's email addresses. Their notifications are
+    /// included.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub guests: Vec<RecipientView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Object, required = false)]
     pub preferences: Option<serde_json::Value>,
@@ -324,15 +332,10 @@ pub(crate) async fn export(
         to: content.as_ref().and_then(|(to, _)| to_raw_value(to).ok()),
         content: content.as_ref().and_then(|(_, source)| to_raw_value(source).ok()),
     };
+    let unmasked = |(id, stored)| unmasked_view(&api, &owner, id, &stored);
     Ok(Json(ExportPage {
-        recipient: subject.recipient.zip(records_page.recipient).map(|(name, stored)| RecipientView {
-            email: stored.profile.email.as_ref().map(|mailbox| match &mailbox.name {
-                Some(name) => format!("{name} <{}>", mailbox.email.0),
-                None => mailbox.email.0.clone(),
-            }),
-            phone: stored.profile.phone.clone().map(|phone| phone.0),
-            ..RecipientView::new(&api, &auth.caller.owner(), name, &stored)
-        }),
+        recipient: subject.recipient.zip(records_page.recipient).map(unmasked),
+        guests: records_page.guests.into_iter().map(unmasked).collect(),
         block: records_page.block.map(Into::into),
         preferences: records_page.preferences.map(|stored| crate::preferences::view::to_export(&stored.preferences)),
         destinations: records_page.destinations.into_iter().map(DestinationView::for_export).collect(),
@@ -346,4 +349,15 @@ pub(crate) async fn export(
         replies: records_page.replies.into_iter().map(Into::into).collect(),
         next: NextPage::new(next_cursor),
     }))
+}
+
+fn unmasked_view(api: &Api, owner: &Owner, id: String, stored: &Recipient) -> RecipientView {
+    RecipientView {
+        email: stored.profile.email.as_ref().map(|mailbox| match &mailbox.name {
+            Some(name) => format!("{name} <{}>", mailbox.email.0),
+            None => mailbox.email.0.clone(),
+        }),
+        phone: stored.profile.phone.clone().map(|phone| phone.0),
+        ..RecipientView::new(api, owner, id, stored)
+    }
 }

@@ -88,6 +88,7 @@ pub struct Policy {
     pub legacy_email_format: bool,
     /// The senders that brands may use.
     pub senders: AllowedSenders,
+    pub has_sinks: bool,
     /// The sinks that receive replies, each with its tenant and environment.
     pub reply_sinks: Vec<(String, crate::ports::deliveries::Owner)>,
 }

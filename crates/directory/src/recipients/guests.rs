@@ -97,6 +97,11 @@ impl InlineRecipient {
 }
 
 impl RecipientService {
+    #[must_use]
+    pub fn guest_id(&self, tenant: &str, email: &str) -> String {
+        guest_id(&self.platform.secret, tenant, email)
+    }
+
     /// Turns `belfry:guest:ADDRESS` into that guest's id, and returns any other id unchanged.
     #[must_use]
     pub fn resolve_guest(&self, tenant: &str, id: &str) -> String {

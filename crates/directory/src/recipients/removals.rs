@@ -55,6 +55,12 @@ impl RecipientService {
         Ok(documents)
     }
 
+    /// Whether a recipient is stored under this id, or was until recently.
+    pub async fn is_or_was_stored(&self, owner: &Owner, id: &String) -> Result<bool> {
+        Ok(self.get_recipient(owner, id).await?.is_some()
+            || self.read_removals(owner, &[id]).await?.iter().any(|removals| removals.deleted_at.is_some()))
+    }
+
     /// Returns those of `ids` that were deleted after `at`, even if they are in use again.
     pub async fn find_deleted_since(
         &self,

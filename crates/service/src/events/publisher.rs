@@ -21,6 +21,7 @@ use belfry_domain::delivery::StateName;
 
 use super::outbound;
 use crate::background::{RETRY_DELAY, catch_panic};
+use crate::privacy::count_lost_deliveries;
 use crate::replies::{QueuedReply, ReplyService, queue_key};
 use crate::workflows::Workflows;
 
@@ -197,12 +198,13 @@ impl Publisher {
             }
             batch.removable.push(EventLocation::Journal(kind, change));
         }
+        let mut missing_ids = Vec::new();
         for (change, record) in changes.into_iter().take(MAX_PUBLISH_BATCH) {
             let matches_filter = is_subscribed(&change);
             let delivery_and_record = record.as_ref().and_then(|stored| {
                 Some((stored.deliveries.iter().find(|candidate| candidate.id == change.delivery)?, stored))
             });
-            batch.lost_count += u64::from(matches_filter && delivery_and_record.is_none());
+            missing_ids.extend((matches_filter && delivery_and_record.is_none()).then_some(change.delivery));
             let event = match delivery_and_record.filter(|(_, stored)| {
                 matches_filter && self.owner.includes(&stored.notification.tenant, &stored.notification.environment)
             }) {
@@ -216,6 +218,7 @@ impl Publisher {
             entries.push(EventLocation::Journal(kind, change));
             batch.events.extend(event);
         }
+        batch.lost_count += count_lost_deliveries(&self.platform.vault, missing_ids).await;
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use belfry_core::ports::broadcasts::ChunkId;
 use belfry_core::store_deadline;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::Broadcast;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Result;
 use super::erasure::ErasureStep;
@@ -33,7 +33,7 @@ fn list_uploads(broadcasts: &[Broadcast]) -> Vec<(UploadId, u32)> {
 
 impl ErasureStep<'_> {
     /// Scans some chunks, starting at `cursor`. Returns the next cursor, or `None` after the last chunk.
-    pub async fn erase_audiences(&self, cursor: Option<&str>) -> Result<Option<String>> {
+    pub async fn erase_audiences(&mut self, cursor: Option<&str>) -> Result<Option<String>> {
         let start: Option<(UploadId, u32)> = cursor.and_then(|text| serde_json::from_str(text).ok());
         let mut scanned_count = 0;
         let mut broadcasts = self.privacy.broadcasts.list_broadcasts(&self.owner).await?;
@@ -63,16 +63,20 @@ impl ErasureStep<'_> {
         erase_from_notes(&self.privacy.platform.vault, broadcasts, &names_person).await
     }
 
-    async fn erase_rows(&self, chunk: ChunkId) -> Result<()> {
+    async fn erase_rows(&mut self, chunk: ChunkId) -> Result<()> {
         let store = &self.privacy.broadcasts;
-        let is_subject =
-            |row: &AudienceRow| self.is_addressed_to_subject(&serde_json::from_str(&row.to).unwrap_or_default());
-        let erase_line = |line: &str| match AudienceRow::decode(line).filter(is_subject) {
-            Some(row) => AudienceRow::erased(row.line).encode(),
-            None => line.to_owned(),
-        };
+        let to_of = |row: &AudienceRow| serde_json::from_str::<Value>(&row.to).unwrap_or_default();
         for _ in 0..MAX_SWAP_ATTEMPTS {
             let Some(stored) = store.get_rows(chunk).await? else { return Ok(()) };
+            if self.subject.recipient.is_some() && !self.address_hashes.from_request.is_empty() {
+                let rows = stored.lines().filter_map(AudienceRow::decode);
+                self.spare_others(rows.filter_map(|row| self.id_if_addressed_to_subject(&to_of(&row))).collect())
+                    .await?;
+            }
+            let erase_line = |line: &str| match AudienceRow::decode(line) {
+                Some(row) if self.is_addressed_to_subject(&to_of(&row)) => AudienceRow::erased(row.line).encode(),
+                _ => line.to_owned(),
+            };
             let erased = Vec::from_iter(stored.lines().map(erase_line)).join("\n");
             if erased == stored || store.swap_rows(chunk, &stored, &erased).await? {
                 return Ok(());

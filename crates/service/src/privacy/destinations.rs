@@ -23,7 +23,8 @@ impl ErasureStep<'_> {
         destinations.clear(&self.owner, recipient).await
     }
 
-    /// Deletes the destinations of these recipients that have one of the requested addresses.
+    /// Deletes the destinations of these recipients that have one of the requested addresses. With `recipient`, they
+    /// are other people's, and are only listed.
     pub async fn erase_destination_addresses(&mut self, recipients: Vec<String>) -> Result<()> {
         if self.erased_at.is_some() || recipients.is_empty() {
             return Ok(());
@@ -38,7 +39,9 @@ impl ErasureStep<'_> {
         for (recipient, document) in recipients.into_iter().zip(documents) {
             match document {
                 Ok(Some(stored)) if stored.iter().any(|(id, destination)| is_requested(id, destination)) => {
-                    privacy.directory.destinations.remove(&self.owner, &recipient, is_requested).await?;
+                    if self.subject.recipient.is_none() {
+                        privacy.directory.destinations.remove(&self.owner, &recipient, is_requested).await?;
+                    }
                 }
                 Ok(_) => continue,
                 Err(error @ StoreError::Unavailable(_)) => return Err(error),

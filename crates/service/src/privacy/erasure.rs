@@ -9,7 +9,6 @@ use belfry_core::observe::{MaintenanceEvent, TelemetryEvent};
 use belfry_core::ports::changes::CompletedErasure;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::Recipient;
-use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::notification::NotificationRecord;
@@ -17,6 +16,7 @@ use belfry_domain::{Delivery, DeliveryEvent, Key, State, UnixMs, hex};
 use belfry_request::caller::Caller;
 use serde::{Deserialize, Serialize};
 
+use super::subject::recipient_ids;
 use super::{AddressHashes, DataSubject, PrivacyService, Result};
 
 /// How long an interrupted erasure can be resumed.
@@ -65,6 +65,19 @@ pub struct ErasureReport {
 }
 
 impl ErasureReport {
+    pub(super) fn add(&mut self, other: Self) {
+        self.notification_count += other.notification_count;
+        self.cancelled_count += other.cancelled_count;
+        self.profile_count += other.profile_count;
+        self.device_count += other.device_count;
+        self.schedule_count += other.schedule_count;
+        self.dead_letter_count += other.dead_letter_count;
+        self.outbox_message_count += other.outbox_message_count;
+        self.reply_count = self.reply_count.into_iter().chain(other.reply_count).reduce(u32::saturating_add);
+        self.kept_suppression_count += other.kept_suppression_count;
+        other.retained_ids.into_iter().for_each(|id| self.note_retained(id));
+    }
+
     pub(super) fn note_retained(&mut self, id: String) {
         if self.retained_ids.len() < MAX_RETAINED_IDS {
             self.retained_ids.insert(id);
@@ -108,8 +121,8 @@ struct ErasureState {
     report: ErasureReport,
     #[serde(rename = "at")]
     updated_at: UnixMs,
-    /// The cursor of [`ErasureStage::RemainingData`], of the address index, or of the audiences, which are erased
-    /// before the first schedule.
+    /// The cursor of [`ErasureStage::RemainingData`], of the guests, of the address index, or of the audiences, which
+    /// are erased before the first schedule.
     #[serde(rename = "actor_cursor", default, skip_serializing_if = "Option::is_none")]
     stage_cursor: Option<String>,
 }
@@ -237,6 +250,15 @@ impl ErasureStep<'_> {
         }
     }
 
+    /// Keeps the erasure from what names those of `ids` that are [other people](PrivacyService::find_others), and lists
+    /// them.
+    pub async fn spare_others(&mut self, ids: Vec<String>) -> Result<()> {
+        for id in self.privacy.find_others(&self.owner, self.subject, &mut self.address_hashes, ids).await? {
+            self.report.note_retained(format!("recipient {id}"));
+        }
+        Ok(())
+    }
+
     /// Does one step of the current stage, and returns the next stage.
     pub async fn run(
         &mut self,
@@ -247,7 +269,16 @@ impl ErasureStep<'_> {
         let stage_cursor = self.next_stage_cursor.take();
         match stage {
             ErasureStage::Profiles(_) if self.keeps_permanent_data => Ok(ErasureStage::DeadTokens(None)),
-            ErasureStage::Recipient => self.erase_recipient(stored_recipient).await,
+            ErasureStage::Recipient
+                if !self.erase_guests(stored_recipient.as_ref(), stage_cursor.as_deref()).await? =>
+            {
+                Ok(stage)
+            }
+            ErasureStage::Recipient => {
+                let next_stage = self.erase_recipient(stored_recipient).await?;
+                self.next_stage_cursor.take_if(|_| next_stage != stage);
+                Ok(next_stage)
+            }
             // A stage of its own would keep version 0.3 from continuing the erasure.
             ErasureStage::Schedules(None) => {
                 self.next_stage_cursor = self.erase_audiences(stage_cursor.as_deref()).await?;
@@ -283,6 +314,8 @@ impl ErasureStep<'_> {
         let query = SearchQuery { after, limit: PAGE_SIZE, ..query };
         let page = self.privacy.deliveries.search_including_expired(query).await?;
         let mut records = page.records;
+        records.retain(|record| !self.address_hashes.subject_deliveries(self.subject, record).is_empty());
+        self.spare_others(recipient_ids(&records)).await?;
         records.retain(|record| !self.address_hashes.subject_deliveries(self.subject, record).is_empty());
         records.retain(|record| self.erased_at.is_none_or(|erased_at| record.notification.created_at <= erased_at));
         self.cancel_pending_deliveries(&mut records).await?;
@@ -365,11 +398,7 @@ impl ErasureStep<'_> {
         let texts = subject_deliveries.iter().filter(|delivery| delivery.channel.uses_phone());
         let numbers: BTreeSet<String> = texts.map(|delivery| delivery.address_hash.clone()).collect();
         self.erase_replies(numbers.clone()).await?;
-        let was_erased = self
-            .privacy
-            .retention
-            .tombstone_records(records.iter().map(|record| RecordVersion::from_record(record)).collect())
-            .await?;
+        let was_erased = self.privacy.delete_records(records).await?;
         // A reply that arrived in between has found its message still stored.
         self.erase_replies(numbers).await?;
         for (record, _) in records.iter().zip(was_erased).filter(|(_, was_erased)| *was_erased) {

@@ -96,6 +96,7 @@ impl ErasureStep<'_> {
                 continue;
             }
             let request: Value = serde_json::from_str(&schedule.notification).unwrap_or_default();
+            self.spare_others(Vec::from_iter(self.id_if_addressed_to_subject(&request["to"]))).await?;
             if !self.is_addressed_to_subject(&request["to"]) {
                 if any_string_matches(&request, &|text| self.address_hashes.contains(&self.hash_mailbox(text))) {
                     self.report.note_retained(format!("schedule {}", schedule.name));
@@ -201,6 +202,10 @@ impl ErasureStep<'_> {
     /// Deletes the person's unpublished replies from these addresses.
     pub async fn erase_replies(&mut self, hashes: BTreeSet<String>) -> Result<()> {
         for hash in &hashes {
+            if self.subject.recipient.is_some() && self.address_hashes.from_request.contains(hash) {
+                let replies = self.privacy.replies.list(&self.owner, hash).await?;
+                self.spare_others(replies.into_iter().filter_map(|reply| reply.recipient).collect()).await?;
+            }
             let is_erased = |reply: &Reply| {
                 self.address_hashes.identifies_subject(self.subject, reply.recipient.as_deref(), hash)
                     && self.erased_at.is_none_or(|erased_at| reply.received_at <= erased_at)
@@ -260,6 +265,11 @@ impl ErasureStep<'_> {
         any_string_matches(to, &|text| {
             self.address_hashes.identifies_subject(self.subject, recipient_id, &self.hash_mailbox(text))
         })
+    }
+
+    /// Returns the id to pass to [`Self::spare_others`] for a request's `to` object.
+    pub fn id_if_addressed_to_subject(&self, to: &Value) -> Option<String> {
+        to["recipient"].as_str().filter(|_| self.is_addressed_to_subject(to)).map(str::to_owned)
     }
 
     /// Hashes an address as a request may write it, possibly with a display name.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use belfry_core::destination::DestinationMap;
+use belfry_core::message::Address;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{Block, PreferenceRecord, RecipientRef};
@@ -11,11 +12,13 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, RecipientTopic, TopicPage};
 use belfry_directory::topic_details::TopicDetails;
+use belfry_domain::ChannelKind;
 use belfry_domain::notification::NotificationRecord;
 use belfry_inbox::Page;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 
-use super::{DataSubject, PrivacyService, Result};
+use super::subject::recipient_ids;
+use super::{DataSubject, PrivacyService, Result, profile_addresses};
 use crate::replies::Reply;
 
 /// Records per page. The number is small because each record may have a mebibyte of content.
@@ -33,8 +36,10 @@ pub struct ExportedRecord {
 
 #[derive(Default)]
 pub struct SubjectExport {
-    /// The recipient, destinations and preferences appear on the first page only.
+    /// The recipient, guests, destinations and preferences appear on the first page only.
     pub recipient: Option<Recipient>,
+    /// The stored guests that the person was, by id.
+    pub guests: Vec<(String, Recipient)>,
     pub destinations: DestinationMap,
     pub preferences: Option<PreferenceRecord>,
     pub block: Option<Block>,
@@ -73,7 +78,10 @@ impl PrivacyService {
     pub async fn export(&self, owner: &Owner, subject: &DataSubject, cursor: ExportCursor) -> Result<SubjectExport> {
         self.ensure_all_records_are_visible().await?;
         let stored_recipient = self.load_recipient(owner, subject).await?;
-        let address_hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
+        let mut address_hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
+        address_hashes.guests = self.find_guests(owner, subject, stored_recipient.as_ref()).await?;
+        let stored_addresses = stored_recipient.iter().flat_map(|stored| profile_addresses(&stored.profile));
+        let known_addresses = Vec::from_iter(stored_addresses.map(str::to_owned).chain(subject.addresses.clone()));
         let (mut page, mut suppression_hashes) = (SubjectExport::default(), BTreeSet::new());
         if cursor == ExportCursor::default() {
             suppression_hashes.extend(address_hashes.all().cloned());
@@ -85,19 +93,24 @@ impl PrivacyService {
                 suppression_hashes.extend(retained.address_hashes);
                 page.block = retained.block;
             }
+            let guest_ids = Vec::from_iter(address_hashes.guests.clone());
+            let guests = self.directory.recipients.read_recipients(owner, &guest_ids).await?;
+            page.guests = guest_ids.into_iter().zip(guests).filter_map(|(id, guest)| Some((id, guest?))).collect();
             page.recipient = stored_recipient;
         }
         let (ExportCursor(query_index, after), queries) =
             (cursor, self.record_queries(owner, subject, &address_hashes));
         let Some(query) = queries.get(query_index).cloned() else { return Ok(page) };
         let search_page = self.deliveries.search(SearchQuery { after, limit: PAGE_SIZE, ..query }).await?;
+        self.find_others(owner, subject, &mut address_hashes, recipient_ids(&search_page.records)).await?;
         for record in search_page.records {
             let deliveries: Vec<_> = address_hashes.subject_deliveries(subject, &record).into_iter().cloned().collect();
             if !deliveries.is_empty()
                 && !queries[..query_index].iter().any(|earlier_query| earlier_query.matches(&record))
             {
                 suppression_hashes.extend(deliveries.iter().map(|delivery| delivery.address_hash.clone()));
-                page.notifications.push(self.export_record(NotificationRecord { deliveries, ..record }).await?);
+                page.notifications
+                    .push(self.export_record(NotificationRecord { deliveries, ..record }, &known_addresses).await?);
             }
         }
         page.replies = self.export_replies(owner, &page.notifications).await?;
@@ -120,7 +133,11 @@ impl PrivacyService {
         Ok(replies)
     }
 
-    async fn export_record(&self, mut record: NotificationRecord) -> Result<ExportedRecord> {
+    async fn export_record(
+        &self,
+        mut record: NotificationRecord,
+        known_addresses: &[String],
+    ) -> Result<ExportedRecord> {
         let notification = &mut record.notification;
         if record.deliveries.iter().all(|delivery| delivery.is_cc_or_bcc()) {
             // Someone else's notification, of which the person only received a copy.
@@ -151,8 +168,23 @@ impl PrivacyService {
             if let Some(inline) = parsed.source.inline_content_mut() {
                 inline.relayed = None;
             }
+            self.show_followed_addresses(&mut parsed.to, &record, known_addresses);
             (Destinations { cc: Vec::new(), bcc: Vec::new(), devices: Vec::new(), ..parsed.to }, parsed.source)
         });
         Ok(ExportedRecord { record, content })
+    }
+
+    /// Puts the addresses to which deliveries have followed the profile in place of those at accept. An ended delivery
+    /// has only the hash and the mask of its own, so it stays masked unless it is one of `known_addresses`.
+    fn show_followed_addresses(&self, to: &mut Destinations, record: &NotificationRecord, known_addresses: &[String]) {
+        for delivery in &record.deliveries {
+            let Some(stored) = delivery.followed_address() else { continue };
+            let known = known_addresses.iter().find(|address| self.hash_address(address) == delivery.address_hash);
+            let address = Address(known.map_or(stored, String::as_str).to_owned());
+            match &mut to.email {
+                Some(mailbox) if delivery.channel == ChannelKind::Email => mailbox.email = address,
+                _ => to.phone = Some(address),
+            }
+        }
     }
 }

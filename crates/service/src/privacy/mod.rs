@@ -3,16 +3,18 @@
 mod audiences;
 mod deletion;
 mod destinations;
+mod erased_deliveries;
 mod erasure;
 mod erasure_steps;
 mod export;
+mod guests;
 mod names;
 mod profiles;
 mod replay;
 mod reset;
 mod schedules;
+mod subject;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use belfry_core::history_usage::HistoryUsage;
@@ -29,17 +31,17 @@ use belfry_core::ports::suppressions::{self, Addressee, SuppressionEntry};
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::RunEraser;
 use belfry_directory::Directory;
-use belfry_domain::notification::NotificationRecord;
-use belfry_domain::{ChannelKind, Delivery};
+use belfry_domain::ChannelKind;
 use belfry_inbox::Inboxes;
 use belfry_request::fields::Problems;
 use belfry_request::object::Field;
 use belfry_request::rules::{Reader, Rule};
 use belfry_request::{address, rules};
-use serde::{Deserialize, Serialize};
 
+pub(crate) use self::erased_deliveries::count_lost_deliveries;
 pub use self::erasure::ErasureReport;
 pub use self::export::{ExportCursor, ExportedRecord, SubjectExport};
+use self::subject::AddressHashes;
 use crate::deliveries::DeliveryService;
 use crate::events::dead_events::DeadEventStore;
 use crate::replies::ReplyService;
@@ -79,46 +81,6 @@ pub fn subject_addresses<'a>() -> Rule<impl Reader<'a, Vec<Option<String>>>> {
     };
     let unmasked = rules::line().ensure(|text| !address::is_masked(text), address::MASKED_MESSAGE);
     rules::sparse_list(MAX_ADDRESSES, unmasked.ensure(is_address, INVALID_ADDRESS_MESSAGE))
-}
-
-/// Keyed hashes of the person's addresses.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct AddressHashes {
-    /// Addresses given in the request. Everything sent to them belongs to the person.
-    #[serde(rename = "named")]
-    from_request: BTreeSet<String>,
-    /// Addresses from the person's profile and devices. Other people may share such an address, so data that names
-    /// another recipient is excluded.
-    #[serde(rename = "stored")]
-    from_profile: BTreeSet<String>,
-}
-
-impl AddressHashes {
-    fn all(&self) -> impl Iterator<Item = &String> {
-        self.from_request.union(&self.from_profile)
-    }
-
-    fn contains(&self, hash: &str) -> bool {
-        self.from_request.contains(hash) || self.from_profile.contains(hash)
-    }
-
-    /// Whether a message to this address, under this recipient id, goes to the person.
-    fn identifies_subject(&self, subject: &DataSubject, recipient_id: Option<&str>, hash: &str) -> bool {
-        let has_subject_id = recipient_id.is_some() && recipient_id == subject.recipient.as_deref();
-        has_subject_id
-            || self.from_request.contains(hash)
-            || (recipient_id.is_none() && self.from_profile.contains(hash))
-    }
-
-    /// Returns the record's deliveries that go to the person. If all are Cc or Bcc copies, the notification belongs to
-    /// someone else.
-    fn subject_deliveries<'r>(&self, subject: &DataSubject, record: &'r NotificationRecord) -> Vec<&'r Delivery> {
-        let goes_to_subject = |delivery: &&Delivery| {
-            let recipient_id = delivery.recipient_id(&record.notification);
-            delivery.searchable_addresses().any(|hash| self.identifies_subject(subject, recipient_id, hash))
-        };
-        record.deliveries.iter().filter(goes_to_subject).collect()
-    }
 }
 
 /// The stores that a [`PrivacyService`] needs besides those that all services share.
@@ -176,21 +138,23 @@ impl PrivacyService {
             .iter()
             .flat_map(|recipient| &recipient.devices)
             .flat_map(|device| device.previous_tokens.iter().chain([&device.token]));
-        AddressHashes {
-            from_request: subject.addresses.iter().map(String::as_str).flat_map(all_hashes).collect(),
-            from_profile: profile_hashes.chain(tokens.map(|token| token.hash.clone())).collect(),
-        }
+        AddressHashes::new(
+            subject.addresses.iter().map(String::as_str).flat_map(all_hashes).collect(),
+            profile_hashes.chain(tokens.map(|token| token.hash.clone())).collect(),
+        )
     }
 
     /// Returns the queries that together find the person's records. A record may match several.
     fn record_queries(&self, owner: &Owner, subject: &DataSubject, hashes: &AddressHashes) -> Vec<SearchQuery> {
-        let by_recipient_id = subject.recipient.clone().map(|name| {
-            let hash = address::recipient_hash(&self.platform.secret, owner, &name);
-            SearchQuery { recipient: Some(NamedRecipient { name, hash }), ..SearchQuery::for_owner(owner.clone()) }
-        });
+        let by_id = |name: &String| {
+            let hash = address::recipient_hash(&self.platform.secret, owner, name);
+            let recipient = Some(NamedRecipient { name: name.clone(), hash });
+            SearchQuery { recipient, ..SearchQuery::for_owner(owner.clone()) }
+        };
         let by_address =
             |hash: &String| SearchQuery { address_hash: Some(hash.clone()), ..SearchQuery::for_owner(owner.clone()) };
-        by_recipient_id.into_iter().chain(hashes.all().map(by_address)).collect()
+        let by_guest = hashes.guests.iter().map(by_id);
+        subject.recipient.iter().map(by_id).chain(hashes.all().map(by_address)).chain(by_guest).collect()
     }
 
     async fn find_suppressions(&self, owner: &Owner, hashes: Vec<String>) -> Result<Vec<SuppressionEntry>> {

@@ -1,4 +1,5 @@
-//! Removes the requested addresses from every recipient that has them.
+//! Removes the requested addresses from every recipient that has them. With `recipient`, those are other people, who
+//! are only listed.
 
 use std::collections::BTreeSet;
 
@@ -111,13 +112,16 @@ impl ErasureStep<'_> {
         let email = profile.email.filter(|mailbox| is_requested(&mailbox.email.0)).map(|_| "email");
         let phone = profile.phone.filter(|number| is_requested(&number.0)).map(|_| "phone");
         let patch = ProfilePatch::removing(email.into_iter().chain(phone));
-        if !patch.is_empty() {
-            let people = vec![(String::new(), InlineRecipient { id: id.clone(), patch })];
+        if patch.is_empty() {
+            return Ok(());
+        }
+        self.report.note_retained(format!("recipient {id}"));
+        if self.subject.recipient.as_ref().is_none_or(|own_id| *own_id == id) {
+            let people = vec![(String::new(), InlineRecipient { id, patch })];
             // A removal cannot exceed a limit, so it is never refused.
             drop(self.privacy.directory.recipients.merge_profiles(&self.owner, people).await?);
             store_deadline::renew();
             self.report.profile_count += 1;
-            self.report.note_retained(format!("recipient {id}"));
         }
         Ok(())
     }

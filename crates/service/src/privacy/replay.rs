@@ -34,7 +34,7 @@ impl PrivacyService {
             caller: &Caller { tenant, environment, namespace, key_id },
             owner,
             subject: &DataSubject { recipient, addresses: Vec::new() },
-            address_hashes: AddressHashes { from_request: requested_hashes, from_profile: profile_hashes },
+            address_hashes: AddressHashes::new(requested_hashes, profile_hashes),
             report: ErasureReport::default(),
             next_stage_cursor: None,
             erased_at: Some(at),

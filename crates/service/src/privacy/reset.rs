@@ -7,7 +7,6 @@ use belfry_core::generation::is_resettable;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::preferences::RecipientRef;
-use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::store_deadline;
 use belfry_directory::reset_index::{self, IndexedRecipient};
@@ -80,7 +79,7 @@ impl PrivacyService {
         let page = self.deliveries.search_including_expired(query).await?;
         let people = page.records.iter().filter_map(|record| record.notification.recipient.clone()).collect();
         self.delete_people(&caller.owner(), people).await?;
-        self.retention.tombstone_records(page.records.iter().map(RecordVersion::from_record).collect()).await?;
+        self.delete_records(&Vec::from_iter(&page.records)).await?;
         Ok(page.next_cursor)
     }
 
