@@ -14,12 +14,17 @@ use belfry_core::observe::TelemetrySink as _;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
+use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::OutcomeTally;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::renderer::{MessageRenderError, MessageRenderer};
 use belfry_core::system::SystemRng;
-use belfry_domain::Delivery;
+use belfry_domain::ending::MissCause;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{Delivery, DeliveryId};
+use belfry_service::Services;
+use belfry_service::deliveries::DeliveryService;
 use belfry_service::render::Templates;
 use belfry_telemetry::Recorder;
 use belfry_templates::TemplateCatalog;
@@ -32,6 +37,7 @@ use crate::config::{Config, OidcConfig, StoreKind};
 struct AppNodeServices {
     recorder: Arc<Recorder>,
     stores: Stores,
+    deliveries: DeliveryService,
     templates: Templates,
     policy: watch::Receiver<Arc<Policy>>,
 }
@@ -67,6 +73,10 @@ impl NodeServices for AppNodeServices {
 
     fn is_required_class(&self, class: &str) -> bool {
         self.policy.borrow().is_required(class)
+    }
+
+    async fn find_misses(&self, record: &NotificationRecord, failures: &[(DeliveryId, MissCause)]) -> Vec<Miss> {
+        self.deliveries.find_misses(record, failures).await
     }
 
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<DrillProcess> {
@@ -114,7 +124,7 @@ impl AppComponents {
     }
 
     /// Builds the dashboard backend and starts its workers.
-    pub(super) async fn start_admin(&self, config: &Config) -> Arc<Admin> {
+    pub(super) async fn start_admin(&self, config: &Config, services: &Services) -> Arc<Admin> {
         let (location, is_shared) = match config.store.kind {
             _ if self.stores.is_in_memory() => ("Memory".into(), false),
             StoreKind::Sqlite => (format!("SQLite at {}", config.store.sqlite.path.display()), false),
@@ -123,6 +133,7 @@ impl AppComponents {
         let node_services = Arc::new(AppNodeServices {
             recorder: self.recorder.clone(),
             stores: self.stores.clone(),
+            deliveries: services.deliveries(),
             templates: self.templates(),
             policy: self.policy_manager.effective.subscribe(),
         });

@@ -280,7 +280,7 @@ async fn start_node(
         }
         stores.start(&components, workflows.clone());
     }
-    let admin = components.start_admin(&config).await;
+    let admin = components.start_admin(&config, &api_deps.services).await;
     live_config.admin.get_or_init(|| admin.clone());
     // Until its first heartbeat, this node did not keep another from changing the location.
     components.stores.check_record_location(&config).await?;

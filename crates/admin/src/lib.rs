@@ -40,6 +40,7 @@ use belfry_core::observe::TelemetrySink;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
+use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::OutcomeTally;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng, TaskSpawner};
@@ -48,8 +49,10 @@ use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::due::DueIndex;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::support::SupportStore;
+use belfry_domain::ending::MissCause;
 use belfry_domain::key::{KeyKind, derive_key};
-use belfry_domain::{Delivery, Key};
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{Delivery, DeliveryId, Key};
 use belfry_templates::TemplateCatalog;
 use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
@@ -71,6 +74,8 @@ pub trait NodeServices: Send + Sync + 'static {
     /// Returns the names of all environments, `live` first.
     fn environments(&self) -> Vec<String>;
     fn is_required_class(&self, class: &str) -> bool;
+    /// Returns the misses that these failures of a notification's deliveries amount to.
+    async fn find_misses(&self, record: &NotificationRecord, failures: &[(DeliveryId, MissCause)]) -> Vec<Miss>;
     /// Starts a drill (fault-injection test) of one hop, or of all hops, in a process isolated from this node.
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<drill::DrillProcess>;
     /// Describes problems with the store's servers and any data that they have lost.

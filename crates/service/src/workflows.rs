@@ -8,7 +8,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::OutboundEvent;
 use belfry_domain::workflow::{RunId, TriggerId, Workflow};
-use belfry_domain::{Key, UnixMs};
+use belfry_domain::{Key, NotificationId, UnixMs};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_request::warnings::Warnings;
@@ -108,6 +108,19 @@ pub struct RunTrigger {
     pub data: String,
 }
 
+/// The [fallbacks](Workflow::fallbacks_of) of one `send` step of a run.
+#[derive(Default)]
+pub struct Fallbacks {
+    /// Whether the step has a fallback, or is one.
+    pub has_any: bool,
+    /// Whether the run may yet take one of them. It then checks for a miss when it ends.
+    pub is_pending: bool,
+    /// The notifications of those that it has taken.
+    pub later: Vec<NotificationId>,
+    /// The notifications for which this step is a fallback.
+    pub earlier: Vec<NotificationId>,
+}
+
 /// The workflow operations that this crate calls. Every method is safe to retry after a [`StoreError`].
 #[async_trait]
 pub trait Workflows: Send + Sync + 'static {
@@ -129,6 +142,8 @@ pub trait Workflows: Send + Sync + 'static {
 
     /// Returns the run's trigger, or `None` if it has expired or the run continues a batch of several.
     async fn trigger_of_run(&self, run: RunId) -> Result<Option<RunTrigger>, StoreError>;
+
+    async fn fallbacks(&self, owner: &Owner, run: RunId, step: &str) -> Result<Fallbacks, StoreError>;
 
     /// Makes these runs check what they wait for, now and once more shortly afterwards.
     async fn wake_runs(&self, runs: &[RunId]) -> Result<(), StoreError>;

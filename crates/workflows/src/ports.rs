@@ -11,7 +11,7 @@ use belfry_domain::workflow::{RunId, TriggerId, Workflow};
 use belfry_domain::{ChannelKind, Class, Key};
 use belfry_request::caller::Caller;
 use belfry_service::workflows::{
-    DerivedCancellation, DerivedOutcome, DerivedTrigger, RunEventBatch, RunTrigger, Workflows,
+    DerivedCancellation, DerivedOutcome, DerivedTrigger, Fallbacks, RunEventBatch, RunTrigger, Workflows,
 };
 
 use crate::WorkflowService;
@@ -46,6 +46,10 @@ impl Workflows for WorkflowService {
         let id = run.value.trigger;
         let content = records.get::<TriggerContent>(content_key(id)).await?;
         Ok(content.map(|content| RunTrigger { id, data: content.value.data }))
+    }
+
+    async fn fallbacks(&self, owner: &Owner, run: RunId, step: &str) -> Result<Fallbacks> {
+        self.runs.fallbacks(owner, run, step).await
     }
 
     async fn wake_runs(&self, runs: &[RunId]) -> Result<()> {

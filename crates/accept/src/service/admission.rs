@@ -4,14 +4,13 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::misses::Miss;
-use belfry_core::policy::Policy;
 use belfry_core::policy::consent::{Consent, ConsentQuery};
 use belfry_core::policy::holders::HolderSource as _;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_core::timeout::with_timeout;
 use belfry_domain::admission::{AdmissionRules, AdmissionVerdict};
-use belfry_domain::ending::{OutboxUse, Subject};
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{Transition, step};
 use belfry_domain::subject::CallSubject;
@@ -50,8 +49,7 @@ impl IntakeService {
                 }
             }
         }
-        let mut events_by_item =
-            Vec::from_iter(batch.iter().map(|planned| skipped_channel_misses(&planned.notification, &policy)));
+        let mut events_by_item = vec![Vec::new(); batch.len()];
         if queries.is_empty() {
             return ConsentCheck { events_by_item, has_unchecked_holders: false };
         }
@@ -78,7 +76,7 @@ impl IntakeService {
                 events_by_item[item_index]
                     .extend(events.into_iter().map(|event| TelemetryEvent::transition(&suppressed_delivery, event)));
                 if let Some(cause) = miss {
-                    let miss = Miss::of_delivery(&suppressed_delivery, &new_notification.notification, cause);
+                    let miss = Miss::of_failure(&suppressed_delivery, &new_notification.notification, cause);
                     events_by_item[item_index].extend(miss.map(TelemetryEvent::from));
                 }
                 new_notification.deliveries[delivery_index] = suppressed_delivery;
@@ -98,16 +96,6 @@ impl IntakeService {
         let results = with_timeout(&*self.platform.clock, CONSENT_LOOKUP_TIMEOUT, lookup).await;
         results.unwrap_or_else(|| vec![Err(StoreError::Unavailable("timed out".into())); query_count])
     }
-}
-
-/// Returns a miss for each channel that a workflow's required step had to leave out.
-fn skipped_channel_misses(notification: &Notification, policy: &Policy) -> Vec<TelemetryEvent> {
-    let reasons = notification.workflow.iter().flat_map(|origin| origin.skipped_channels.values());
-    reasons
-        .filter_map(|reason| Subject::SkippedChannel(*reason).miss_cause())
-        .filter(|_| policy.is_required(&notification.class))
-        .filter_map(|cause| Some(Miss::of_notification(notification, cause)?.into()))
-        .collect()
 }
 
 /// Returns the delivery in its suppressed state if consent blocks it.

@@ -134,7 +134,7 @@ impl IntakeService {
                 AcceptResult::Created => {
                     std::iter::once(&summary.accepted_event())
                         .chain(&summary.events)
-                        .for_each(|event| self.platform.telemetry.record(event));
+                        .for_each(|event| self.platform.telemetry.report(event));
                     StoredIntent::Created(summary)
                 }
                 AcceptResult::Duplicate(record) => StoredIntent::Record(record),

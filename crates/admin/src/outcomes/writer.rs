@@ -7,7 +7,6 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::counters::Counter;
 use belfry_core::observe::funnels::Funnels;
-use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::{MAX_UNATTRIBUTED, MinuteCounts, OutcomeTally, Progress, Unattributed};
 use belfry_core::observe::outcomes::Outcomes;
 use belfry_core::ports::deliveries::Owner;
@@ -15,6 +14,7 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
+use futures::future::join_all;
 
 use super::buckets::{FlushId, Increments};
 use super::{DAYS, HOURS, MINUTES};
@@ -162,7 +162,7 @@ impl Admin {
     /// deleted meanwhile.
     async fn attribute(&self, Lookup { deliveries, .. }: &Lookup) -> Result<OutcomeTally> {
         let mut tally = OutcomeTally::default();
-        let mut misses = Vec::new();
+        let mut failed_records = Vec::new();
         let mut missing_ids = BTreeSet::from_iter(deliveries.iter().map(|(pending, _)| pending.notification));
         // A delivery does not record its environment, so try each.
         for environment in self.deps.node_services.environments() {
@@ -173,18 +173,21 @@ impl Admin {
                 self.deps.deliveries.search(SearchQuery { ids, ..SearchQuery::for_owner(owner) }).await?.records
             {
                 missing_ids.remove(&record.notification.id);
+                let mut failures = Vec::new();
                 for delivery in &record.deliveries {
                     if let Some((_, progress)) = deliveries.iter().find(|(pending, _)| pending.delivery == delivery.id)
                     {
                         tally.add(delivery, progress.reached, &record.notification);
-                        if let Some(cause) = progress.miss {
-                            misses.extend(Miss::of_delivery(delivery, &record.notification, cause));
-                        }
+                        failures.extend(progress.miss.map(|cause| (delivery.id, cause)));
                     }
                 }
+                failed_records.extend((!failures.is_empty()).then_some((record, failures)));
             }
         }
-        self.deps.telemetry.report_misses(misses);
+        let services = &self.deps.node_services;
+        let checks =
+            Vec::from_iter(failed_records.iter().map(|(record, failures)| services.find_misses(record, failures)));
+        self.deps.telemetry.report_misses(join_all(checks).await.concat());
         Ok(tally)
     }
 }

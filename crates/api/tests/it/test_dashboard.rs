@@ -13,11 +13,14 @@ use belfry_core::message::RenderedContent;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
+use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::OutcomeTally;
 use belfry_core::ports::StoreError;
 use belfry_core::system::{SystemRng, SystemTasks};
 use belfry_domain::breaker::CircuitOpenReason;
-use belfry_domain::{Delivery, ReasonCode};
+use belfry_domain::ending::MissCause;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{Delivery, DeliveryId, ReasonCode};
 use belfry_store_contract::harness::{AllStores, START};
 use belfry_templates::TemplateCatalog;
 use belfry_test_support::clock::ShiftedClock;
@@ -61,6 +64,10 @@ impl NodeServices for TestNode {
 
     fn is_required_class(&self, _: &str) -> bool {
         false
+    }
+
+    async fn find_misses(&self, _: &NotificationRecord, _: &[(DeliveryId, MissCause)]) -> Vec<Miss> {
+        Vec::new()
     }
 
     fn spawn_drill(&self, _hop: Option<&str>) -> std::io::Result<DrillProcess> {

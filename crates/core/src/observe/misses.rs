@@ -7,6 +7,7 @@ use belfry_domain::{Delivery, Notification, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::counters::Counters;
+use super::outcome_counter::{Progress, Unattributed};
 use super::{TelemetryEvent, TelemetrySink};
 use crate::ports::deliveries::Owner;
 
@@ -28,12 +29,24 @@ pub struct Miss {
     pub sent_at: Option<UnixMs>,
     /// For a workflow's step, the event route that triggered it.
     pub route: Option<String>,
+    /// Set while it is only one delivery's failure, and another delivery may reach the person.
+    pub failed_delivery: Option<Unattributed>,
 }
 
 impl Miss {
     #[must_use]
     pub fn new(owner: Owner, class: &str, cause: MissCause) -> Self {
-        Self { owner, class: class.to_owned(), cause, count: 1, id: None, state: None, sent_at: None, route: None }
+        Self {
+            owner,
+            class: class.to_owned(),
+            cause,
+            count: 1,
+            id: None,
+            state: None,
+            sent_at: None,
+            route: None,
+            failed_delivery: None,
+        }
     }
 
     /// Returns `None` for the test of a workflow, whose author sees the result.
@@ -51,6 +64,15 @@ impl Miss {
     pub fn of_delivery(delivery: &Delivery, notification: &Notification, cause: MissCause) -> Option<Self> {
         let miss = Self::of_notification(notification, cause)?;
         Some(Self { state: Some(delivery.state.name()), sent_at: delivery.first_sent_at(), ..miss })
+    }
+
+    /// Like [`Self::of_delivery`], for a failure that is a miss only if nothing else reaches the person.
+    #[must_use]
+    pub fn of_failure(delivery: &Delivery, notification: &Notification, cause: MissCause) -> Option<Self> {
+        Some(Self {
+            failed_delivery: Some(Unattributed::new(delivery)),
+            ..Self::of_delivery(delivery, notification, cause)?
+        })
     }
 
     /// Whether it concerns real people, and so belongs in the metric and the alert.
@@ -72,9 +94,19 @@ impl From<Miss> for TelemetryEvent {
 impl dyn TelemetrySink {
     /// Reports misses. Call it once the write that caused them is confirmed.
     pub fn report_misses(&self, misses: impl IntoIterator<Item = Miss>) {
-        for miss in misses.into_iter().filter(|miss| miss.count > 0) {
-            self.record(&miss.into());
+        misses.into_iter().filter(|miss| miss.count > 0).for_each(|miss| self.report(&miss.into()));
+    }
+
+    /// Records an event, but leaves a delivery's failure to the writer of the statistics, which reads its notification.
+    /// If too many are waiting for that, the failure counts as a miss.
+    pub fn report(&self, event: &TelemetryEvent) {
+        if let TelemetryEvent::RequiredMissed(miss) = event
+            && let (Some(failed), Some(counter)) = (&miss.failed_delivery, self.outcome_counter())
+            && counter.add_unattributed(failed.clone(), Progress { miss: Some(miss.cause), ..Progress::default() })
+        {
+            return;
         }
+        self.record(event);
     }
 }
 

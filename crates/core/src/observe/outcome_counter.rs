@@ -29,11 +29,17 @@ pub struct MinuteCounts {
 }
 
 /// A delivery that changed while its notification, which names its environment and source, was not at hand.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Unattributed {
     pub tenant: String,
     pub notification: NotificationId,
     pub delivery: DeliveryId,
+}
+
+impl Unattributed {
+    pub(super) fn new(delivery: &Delivery) -> Self {
+        Self { tenant: delivery.tenant.clone(), notification: delivery.notification, delivery: delivery.id }
+    }
 }
 
 /// What a confirmed write, or several of them, changed about a delivery's outcome.
@@ -143,6 +149,17 @@ impl OutcomeCounter {
         }
     }
 
+    /// Returns `false` if too many deliveries wait already.
+    pub(super) fn add_unattributed(&self, key: Unattributed, Progress { reached, miss }: Progress) -> bool {
+        let unattributed = &mut self.lock().unattributed;
+        let has_room = unattributed.len() < MAX_UNATTRIBUTED;
+        if has_room {
+            let earlier = unattributed.entry(key).or_default();
+            *earlier = Progress { reached: earlier.reached.union(reached), miss: miss.or(earlier.miss) };
+        }
+        has_room
+    }
+
     /// Returns the counts, with at most `max_unattributed` deliveries to look up. The others stay.
     #[must_use]
     pub fn take(&self, max_unattributed: usize) -> OutcomeTally {
@@ -165,19 +182,12 @@ impl dyn TelemetrySink {
     pub fn count_stages(&self, delivery: &Delivery, progress: Progress, notification: Option<&Notification>) {
         let Progress { reached, miss } = progress;
         if let (Some(cause), Some(notification)) = (miss, notification) {
-            self.report_misses(Miss::of_delivery(delivery, notification, cause));
+            self.report_misses(Miss::of_failure(delivery, notification, cause));
         }
         let Some(counter) = self.outcome_counter().filter(|_| !reached.is_empty() || miss.is_some()) else { return };
-        let mut tally = counter.lock();
         if let Some(notification) = notification {
-            tally.add(delivery, reached, notification);
-        } else if tally.unattributed.len() < MAX_UNATTRIBUTED {
-            let tenant = delivery.tenant.clone();
-            let key = Unattributed { tenant, notification: delivery.notification, delivery: delivery.id };
-            let earlier = tally.unattributed.entry(key).or_default();
-            *earlier = Progress { reached: earlier.reached.union(reached), miss: miss.or(earlier.miss) };
-        } else {
-            drop(tally);
+            counter.lock().add(delivery, reached, notification);
+        } else if !counter.add_unattributed(Unattributed::new(delivery), progress) {
             let effect = "a receipt is missing from the charts, because too many are waiting to be counted";
             self.record(&TelemetryEvent::LimitReached { effect });
         }

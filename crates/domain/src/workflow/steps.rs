@@ -158,6 +158,17 @@ impl Workflow {
         })
     }
 
+    /// Returns the `send` steps from the first condition on that reads what became of the one at `index`.
+    pub fn fallbacks_of(&self, index: u8) -> impl Iterator<Item = u8> {
+        let reads_it = |later: &Step| {
+            let name = self.step(index).map_or("", |step| &step.name);
+            later.conditions().any(|condition| mentions(condition, "steps") && mentions(condition, name))
+        };
+        let first =
+            (0_u8..).zip(&self.steps).find(|(later, step)| *later > index && reads_it(step)).map(|(later, _)| later);
+        self.sends().map(|(later, _)| later).filter(move |later| first.is_some_and(|first| *later >= first))
+    }
+
     /// Whether any condition depends on a click or an open.
     #[must_use]
     pub fn reads_engagement(&self) -> bool {

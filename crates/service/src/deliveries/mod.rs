@@ -8,6 +8,7 @@ pub mod cancel;
 pub mod engagement;
 pub mod engagement_queue;
 mod expired;
+mod misses;
 pub mod search;
 pub mod seen;
 mod waiters;

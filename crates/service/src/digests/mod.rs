@@ -279,7 +279,7 @@ impl DigestService {
                     item_count,
                     part,
                 };
-                std::iter::once(&created_event).chain(&events).for_each(|event| self.platform.telemetry.record(event));
+                std::iter::once(&created_event).chain(&events).for_each(|event| self.platform.telemetry.report(event));
                 Ok(notification.digest_items.into_iter().collect())
             }
             // Another worker stored the digest first, so its member list applies.

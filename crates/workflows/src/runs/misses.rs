@@ -60,7 +60,7 @@ impl Trigger {
 #[derive(Default)]
 pub(super) struct UnsavedMisses {
     pub misses: Vec<Miss>,
-    /// Whether a step had no address, and only [a later check](super::reach_check) can tell if that is a miss.
+    /// Whether only [a later check](super::reach_check) can tell if there is another.
     pub needs_reach_check: bool,
 }
 
@@ -102,6 +102,8 @@ impl ActiveRun {
                 unsaved.misses.extend(self.trigger.step_miss(&step, policy));
             }
         }
+        unsaved.needs_reach_check |=
+            !self.record.value.is_dead_letter() && !self.notifications_with_fallbacks(policy).is_empty();
         unsaved
     }
 }
