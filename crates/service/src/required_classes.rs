@@ -13,7 +13,10 @@ use crate::workflows::WorkflowHandle;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
-/// Each method returns the name of the class, or `None` if it is optional or unknown.
+/// Stands for the class of a message that cannot be classified, which counts as required.
+pub(crate) const UNKNOWN_CLASS: &str = "unknown";
+
+/// Each method returns the name of the class, or `None` if it is optional.
 #[derive(Clone)]
 pub(crate) struct RequiredClasses {
     pub policy: PolicySource,
@@ -29,7 +32,10 @@ impl RequiredClasses {
             Some(category) => find_class(&*self.categories.all(owner).await?, &policy, None, category, true).ok(),
             None => Some(class.to_owned()),
         };
-        Ok(class.filter(|class| policy.is_required(class)))
+        Ok(match class.filter(|class| policy.classes.contains_key(class)) {
+            Some(class) => policy.is_required(&class).then_some(class),
+            None => Some(UNKNOWN_CLASS.to_owned()),
+        })
     }
 
     pub async fn of_notification(&self, owner: &Owner, request_json: &str) -> Result<Option<String>> {
@@ -40,7 +46,9 @@ impl RequiredClasses {
 
     /// Returns the class of the workflow's first required `send` step.
     pub async fn of_workflow(&self, owner: &Owner, name: &str) -> Result<Option<String>> {
-        let Some(workflow) = self.workflows.get()?.published(owner, name).await? else { return Ok(None) };
+        let Some(workflow) = self.workflows.get()?.published(owner, name).await? else {
+            return Ok(Some(UNKNOWN_CLASS.to_owned()));
+        };
         for (_, send) in Vec::from_iter(workflow.sends()) {
             if let Some(class) = self.resolve(owner, &send.class, send.category.as_deref()).await? {
                 return Ok(Some(class));

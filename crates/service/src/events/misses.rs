@@ -10,6 +10,7 @@ use belfry_domain::ending::{Rejection, Subject};
 
 use super::dead_type::read_type;
 use super::{EventOutcome, EventService, Result};
+use crate::required_classes::UNKNOWN_CLASS;
 
 /// What one of the routes that match an event did with it.
 #[derive(Clone)]
@@ -128,7 +129,7 @@ impl EventService {
         };
         match class {
             // No retry can read the record, and the source's other events must not wait for it.
-            Err(StoreError::Corrupt(_)) => Ok(None),
+            Err(StoreError::Corrupt(_)) => Ok(Some(UNKNOWN_CLASS.to_owned())),
             class => class,
         }
     }
