@@ -32,6 +32,8 @@ use crate::misses::{describe_miss, describe_rate};
 const LOG_TARGET: &str = "belfry::watch";
 /// An event that recurs within this time belongs to the same incident.
 const INCIDENT_WINDOW: Duration = Duration::from_secs(15 * 60);
+/// A message without a provider is tried twice a minute. Once that stops, the incident is over.
+const UNCONFIGURED_WINDOW: Duration = Duration::from_secs(75);
 /// While two primaries share one history database, each side finds itself behind at least this often.
 const MAX_GAP_IN_LOSS: Duration = Duration::from_secs(30);
 const SECONDS_PER_DAY: u64 = 24 * 3_600;
@@ -147,6 +149,13 @@ impl IncidentTracker {
                 );
                 (IncidentKind::SetupRefused, provider.as_str(), summary)
             }
+            TelemetryEvent::Provider { provider, event: ProviderEvent::Unconfigured } => {
+                let summary = format!(
+                    "Messages for {provider} are waiting, because it is not configured and no other provider can send \
+                     them. Add one before they expire."
+                );
+                (IncidentKind::LaneStuck, provider.as_str(), summary)
+            }
             TelemetryEvent::Transitioned {
                 provider,
                 telemetry: StepTelemetry::Ended { state: StateName::Expired, .. },
@@ -214,9 +223,10 @@ impl Recorder {
         }
         let (mut observed_events, monotonic_now, now) =
             (self.incidents.lock(), self.clock.monotonic(), self.clock.now());
-        observed_events
-            .latest_events
-            .retain(|_, (observed_at, _)| monotonic_now.saturating_sub(*observed_at) < INCIDENT_WINDOW);
+        observed_events.latest_events.retain(|(kind, _), (observed_at, _)| {
+            let window = if *kind == IncidentKind::LaneStuck { UNCONFIGURED_WINDOW } else { INCIDENT_WINDOW };
+            monotonic_now.saturating_sub(*observed_at) < window
+        });
         incidents.extend(observed_events.latest_events.iter().map(|((kind, subject), (_, summary))| Incident {
             // These messages have ended, so waiting for `alerts.after` would resolve nothing.
             is_urgent: *kind == IncidentKind::UnknownOutcomes,

@@ -276,6 +276,8 @@ fn log_provider_event(provider: &str, event: ProviderEvent) {
             warn!(target: ENGINE_TARGET, fact = "template_refresh_failed", provider, why = reason.name(),
                 "the provider's templates could not be read; requests are not checked against them");
         }
+        // Each waiting message repeats it, so it only raises an incident.
+        ProviderEvent::Unconfigured => {}
         ProviderEvent::ReplyUnmatched { unknown } => {
             warn!(target: ENGINE_TARGET, fact = "reply_unmatched", provider, unknown,
                 "a STOP or START was not applied, because the person or the sender is unknown");

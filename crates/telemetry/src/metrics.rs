@@ -310,6 +310,7 @@ impl Metrics {
             }
             ProviderEvent::TemplateRefreshFailed { .. }
             | ProviderEvent::ReplyUnmatched { .. }
+            | ProviderEvent::Unconfigured
             | ProviderEvent::ReplyDiscarded { .. } => {}
             ProviderEvent::RateLimitRemoved => self.rate_limits.remove(provider.1),
             ProviderEvent::Certificate(expiry) => {

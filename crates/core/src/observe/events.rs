@@ -29,6 +29,8 @@ pub enum ProviderEvent {
     BouncesLifted { suppression_count: usize },
     /// Messages are refused because of a setting that only an operator can fix.
     Misconfigured { reason: ReasonCode },
+    /// A message waits, because its provider is not configured and no other can send it.
+    Unconfigured,
     /// The provider requested a retry delay longer than the maximum that Belfry honours.
     RetryAfterCapped { requested: Duration },
     /// Expiry of the client certificate that Belfry presents to the provider. Emitted at each start and reload.

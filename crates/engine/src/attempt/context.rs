@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::policy::routing::{RouteSubject, capable_substitute};
 use belfry_core::policy::{ConfiguredProvider, DeviceScope, Policy, Route};
 use belfry_core::ports::deliveries::Claim;
@@ -134,7 +135,16 @@ fn reroute_or_defer(engine: &EngineState, policy: &Policy, claim: &Claim, must_r
         (AdmissionVerdict::Call, Some(new_provider)) if must_reroute => {
             DeliveryEvent::Rerouted(Lane::new(new_provider, delivery.lane.priority))
         }
-        (AdmissionVerdict::Call, _) => engine.defer_for(UNCONFIGURED_RETRY_DELAY, DeferReason::Unconfigured),
+        (AdmissionVerdict::Call, _) => {
+            if must_reroute {
+                let provider = delivery.lane.provider.clone();
+                engine
+                    .deps
+                    .telemetry
+                    .record(&TelemetryEvent::Provider { provider, event: ProviderEvent::Unconfigured });
+            }
+            engine.defer_for(UNCONFIGURED_RETRY_DELAY, DeferReason::Unconfigured)
+        }
         (verdict, _) => DeliveryEvent::Admitted(verdict),
     }
 }
