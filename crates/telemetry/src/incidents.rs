@@ -50,6 +50,8 @@ pub(super) struct IncidentTracker(Mutex<ObservedEvents>);
 struct ObservedEvents {
     /// Maps (kind, subject) to the (time, summary) of the latest such event.
     latest_events: BTreeMap<(IncidentKind, String), (MonotonicTime, String)>,
+    /// The misses that alert at once, by cause and by the minute of the monotonic clock.
+    miss_counts: BTreeMap<(&'static str, u64), u64>,
     certificate_expiries: BTreeMap<String, UnixMs>,
     last_loss: Option<TrackedLoss>,
 }
@@ -175,6 +177,8 @@ impl IncidentTracker {
             TelemetryEvent::RequiredMissed(miss)
                 if miss.is_live() && miss.cause.alert_rule() == AlertRule::Immediately =>
             {
+                let minute = clock.monotonic().as_secs() / 60;
+                *self.lock().miss_counts.entry((miss.cause.name(), minute)).or_default() += miss.count;
                 (IncidentKind::RequiredMissed, miss.cause.name(), describe_miss(miss))
             }
             TelemetryEvent::HighMissRate { cause, route, missed_count, total_count } => {
@@ -227,11 +231,18 @@ impl Recorder {
             let window = if *kind == IncidentKind::LaneStuck { UNCONFIGURED_WINDOW } else { INCIDENT_WINDOW };
             monotonic_now.saturating_sub(*observed_at) < window
         });
-        incidents.extend(observed_events.latest_events.iter().map(|((kind, subject), (_, summary))| Incident {
-            // These messages have ended, so waiting for `alerts.after` would resolve nothing.
-            is_urgent: *kind == IncidentKind::UnknownOutcomes,
-            ..Incident::new(*kind, subject, summary)
-        }));
+        let first_minute = monotonic_now.saturating_sub(INCIDENT_WINDOW).as_secs() / 60;
+        observed_events.miss_counts.retain(|(_, minute), _| *minute >= first_minute);
+        for ((kind, subject), (_, summary)) in &observed_events.latest_events {
+            let counts = observed_events.miss_counts.iter();
+            let own_counts = counts.filter(|((cause, _), _)| *kind == IncidentKind::RequiredMissed && cause == subject);
+            incidents.push(Incident {
+                // These messages have ended, so waiting for `alerts.after` would resolve nothing.
+                is_urgent: *kind == IncidentKind::UnknownOutcomes,
+                size: own_counts.map(|(_, count)| count).sum(),
+                ..Incident::new(*kind, subject, summary)
+            });
+        }
         for (provider, expires_at) in &observed_events.certificate_expiries {
             let summary = match expires_at.since(now).as_secs() / SECONDS_PER_DAY + 1 {
                 _ if *expires_at < now => format!("The certificate for {provider} has expired."),

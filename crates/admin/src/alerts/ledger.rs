@@ -16,6 +16,8 @@ use super::AlertPlan;
 pub const NOTICE_LEASE: Duration = Duration::from_secs(60);
 /// Maximum number of notices that a node claims at once.
 const MAX_CLAIMED_NOTICES: usize = 16;
+/// An incident that has grown by this factor since it fired fires again, so that a trickle does not hide a flood.
+const GROWTH_FOR_NEW_ALERT: u64 = 10;
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// How long after an incident ends its notices are still retried for unreachable targets.
 const NOTICE_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
@@ -49,6 +51,9 @@ struct TrackedIncident {
     /// No longer updated once the incident fires, so that a resent notice is the same message.
     summary: String,
     since: UnixMs,
+    /// Its [size](Incident::size) when it fired.
+    #[serde(default)]
+    size: u64,
     #[serde(rename = "seen_at")]
     last_seen_at: UnixMs,
     #[serde(rename = "fires")]
@@ -158,8 +163,15 @@ impl AlertLedger {
     }
 
     fn record_incident(&mut self, observed: &Incident, now: UnixMs, plan: &AlertPlan) {
-        let Incident { kind, subject, summary, is_urgent } = observed;
-        let index = self.incidents.iter().position(|incident| incident.is_open_for(*kind, subject));
+        let Incident { kind, subject, summary, is_urgent, size } = observed;
+        let mut index = self.incidents.iter().position(|incident| incident.is_open_for(*kind, subject));
+        let outgrown = index.take_if(|index| {
+            let incident = &self.incidents[*index];
+            incident.has_fired && incident.since < now && *size >= GROWTH_FOR_NEW_ALERT * incident.size.max(1)
+        });
+        if let Some(index) = outgrown {
+            self.incidents[index].is_resolved = true;
+        }
         // A stuck lane is not reported separately if its provider already has an open-circuit incident.
         let caused_by_open_circuit = *kind == IncidentKind::LaneStuck
             && self.incidents.iter().any(|incident| incident.is_open_for(IncidentKind::CircuitOpen, subject));
@@ -172,6 +184,7 @@ impl AlertLedger {
                 subject: subject.clone(),
                 summary: String::new(),
                 since: now,
+                size: 0,
                 last_seen_at: now,
                 has_fired: false,
                 is_resolved: false,
@@ -182,7 +195,11 @@ impl AlertLedger {
         let incident = &mut self.incidents[index];
         incident.last_seen_at = incident.last_seen_at.max(now);
         if !incident.has_fired {
-            incident.summary.clone_from(summary);
+            incident.summary = match outgrown {
+                Some(_) => format!("The problem has grown to {size} messages in 15 minutes. {summary}"),
+                None => summary.clone(),
+            };
+            incident.size = *size;
             incident.has_fired = !caused_by_open_circuit
                 && (kind.is_event() || *is_urgent || now.since(incident.since) >= plan.fire_after);
         }

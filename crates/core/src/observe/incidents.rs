@@ -122,10 +122,12 @@ pub struct Incident {
     pub summary: String,
     /// Whether it fires without waiting for `alerts.after`, because a deadline is near or waiting cannot resolve it.
     pub is_urgent: bool,
+    /// How many messages this node has missed in the last 15 minutes. Zero for an incident that does not count them.
+    pub size: u64,
 }
 
 impl Incident {
     pub fn new(kind: IncidentKind, subject: &str, summary: impl Into<String>) -> Self {
-        Self { kind, subject: subject.to_owned(), summary: summary.into(), is_urgent: false }
+        Self { kind, subject: subject.to_owned(), summary: summary.into(), is_urgent: false, size: 0 }
     }
 }
