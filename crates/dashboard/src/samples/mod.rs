@@ -43,7 +43,12 @@ impl Sample {
             return Err(Problem::new(Code::Forbidden, "Login codes are never shown."));
         }
         let delivery = deliveries.into_iter().find(|delivery| delivery.state != belfry_domain::State::Suppressed);
-        let (Some(delivery), Ok(mut inputs)) = (delivery, RenderInputs::from_stored(inputs)) else { return Ok(None) };
+        let (Some(mut delivery), Ok(mut inputs)) = (delivery, RenderInputs::from_stored(inputs)) else {
+            return Ok(None);
+        };
+        // Everything personal must be in the inputs, which are what is masked.
+        inputs.apply_new_address(&delivery);
+        delivery.new_address = None;
         // Working links would let the viewer change this person's preferences, or count as their clicks.
         inputs.links.iter_mut().flat_map(|links| links.tokens.values_mut()).for_each(|token| *token = "sample".into());
         inputs.tracking = None;
