@@ -42,6 +42,10 @@ pub(crate) async fn save(
     .map_err(Problem::invalid)?;
     let profile = json.member("profile").ok_or_else(|| invalid("/profile", "is required"))?;
     let patch = read_patch(profile).map_err(Problem::invalid)?;
+    if patch.sequence.is_some() {
+        let detail = "is not allowed in the dashboard, because it would outrank the application's own writes";
+        return Err(invalid("/profile/sequence", detail));
+    }
     // A patch prints the names of its fields, without their values.
     audit_summary.get_or_init(|| format!("recipient={id:?} is_new={is_new} fields={patch:?}"));
     api.check_recipient_region(&auth.caller, &id)?;
