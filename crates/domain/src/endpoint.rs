@@ -211,7 +211,11 @@ impl EndpointHealth {
             ReasonCode::Ok => self.failure_span = None,
             ReasonCode::EndpointGone => self.disabled = Some((DisabledReason::Gone, now)),
             _ => {
-                let (first_failure, last_recorded) = self.failure_span.unwrap_or((now, now));
+                // A time without calls is no evidence that the endpoint kept failing.
+                let span = self
+                    .failure_span
+                    .filter(|(_, last)| now.since(*last) <= disable_after.max(2 * FAILURE_WRITE_INTERVAL));
+                let (first_failure, last_recorded) = span.unwrap_or((now, now));
                 self.failure_span = Some((
                     first_failure,
                     if now.since(last_recorded) < FAILURE_WRITE_INTERVAL { last_recorded } else { now },
