@@ -122,9 +122,11 @@ impl DigestService {
         for _ in 0..MAX_PARTS_PER_PASS {
             let scan = self.scan_slot(due_slot).await?;
             self.digests.leave_digest_slot(slot, scan.ids_to_remove).await?;
-            // A slot that filled up before its end time waits for items that have joined but are not stored yet;
-            // otherwise its digest would be split.
-            let should_wait = scan.has_pending_accepts && self.platform.clock.now() < slot.ends_at;
+            // A slot that filled up before its end time waits for items that have joined but are not stored yet. After
+            // an outage, it waits for those that the engine has claimed to put them back. Otherwise its digest would be
+            // split.
+            let should_wait =
+                scan.has_claimed_items || scan.has_pending_accepts && self.platform.clock.now() < slot.ends_at;
             if scan.items.is_empty() || should_wait {
                 return Ok(if scan.has_claimed_items || scan.has_pending_accepts {
                     FlushOutcome::RetryLater
