@@ -78,20 +78,24 @@ impl Broadcast {
         self.to_paused(HaltReason::Restored)
     }
 
-    /// Whether the fan-out has not begun since the broadcast was started or resumed, and is more than `expiry` overdue.
-    /// Rows that wait for a local time are not due before it.
+    /// Whether the broadcast was started or resumed more than `expiry` ago. Rows that wait for a local time are not due
+    /// before it.
     #[must_use]
-    pub fn is_too_late_to_begin(&self, expiry: Duration, now: UnixMs) -> bool {
-        let Some(baseline) = self.progress_baseline.filter(|_| self.state == BroadcastState::Running) else {
-            return false;
-        };
+    pub fn is_overdue(&self, expiry: Duration, now: UnixMs) -> bool {
         let is_overdue = |due_at: UnixMs| now.since(due_at) > expiry;
-        baseline.processed_rows == self.counts.processed
-            && is_overdue(baseline.started_at)
+        self.state == BroadcastState::Running
+            && self.progress_baseline.is_some_and(|baseline| is_overdue(baseline.started_at))
             && self.plan.local_send_time.as_ref().and_then(|local| local.resolve(None)).is_none_or(is_overdue)
     }
 
-    /// Pauses a broadcast that [is too late to begin](Self::is_too_late_to_begin). The time until it is abandoned counts
+    /// Whether it is overdue, and the fan-out has not begun since it was started or resumed.
+    #[must_use]
+    pub fn is_too_late_to_begin(&self, expiry: Duration, now: UnixMs) -> bool {
+        self.is_overdue(expiry, now)
+            && self.progress_baseline.is_some_and(|baseline| baseline.processed_rows == self.counts.processed)
+    }
+
+    /// Pauses a broadcast that is too late to begin or to go on. The time until it is abandoned counts
     /// from now, because it may have been started months ago.
     #[must_use]
     pub fn pause_as_late(&self, now: UnixMs) -> Self {

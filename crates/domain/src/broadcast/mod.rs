@@ -50,7 +50,7 @@ named_enum!(
         Restored = "restored",
         /// The broadcast was left untouched for too long.
         Abandoned = "left_alone",
-        /// The fan-out could not begin within its class's expiry, so its message may no longer be true.
+        /// The fan-out could not begin or go on within its class's expiry, so its message may no longer be true.
         Late = "late",
     }
 );

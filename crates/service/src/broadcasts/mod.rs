@@ -109,6 +109,13 @@ fn dedup_window(platform: &Platform, broadcast: &Broadcast) -> Duration {
     (platform.policy)().classes.get(&broadcast.class).map_or(Duration::MAX, |class| class.dedup_window)
 }
 
+async fn group_of(store: &dyn BroadcastStore, owner: &Owner, id: BroadcastId) -> Result<String, StoreError> {
+    let content = store.get_broadcast_content(owner, id).await?.unwrap_or_default();
+    let request = belfry_request::json::parse(content.as_bytes()).ok();
+    let group = request.as_ref().and_then(|request| request.member(row::NOTIFICATION_MEMBER)?.member("group")?.text());
+    Ok(group.map_or_else(|| id.to_string(), str::to_owned))
+}
+
 impl BroadcastService {
     pub(super) fn now(&self) -> UnixMs {
         self.platform.clock.now()
@@ -193,11 +200,7 @@ impl BroadcastService {
     /// # Errors
     /// As [`Self::create`].
     pub async fn group(&self, owner: &Owner, id: BroadcastId) -> Result<String, StoreError> {
-        let content = self.store.get_broadcast_content(owner, id).await?.unwrap_or_default();
-        let request = belfry_request::json::parse(content.as_bytes()).ok();
-        let group =
-            request.as_ref().and_then(|request| request.member(row::NOTIFICATION_MEMBER)?.member("group")?.text());
-        Ok(group.map_or_else(|| id.to_string(), str::to_owned))
+        group_of(&*self.store, owner, id).await
     }
 
     /// Returns the broadcast that an earlier request with this idempotency key and canonical JSON created.

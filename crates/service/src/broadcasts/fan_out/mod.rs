@@ -22,11 +22,12 @@ use backpressure::Backpressure;
 use belfry_core::observe::{BroadcastEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::broadcasts::{BroadcastStore, MAX_ACTIVE_PAGE_SIZE};
+use belfry_core::ports::broadcasts::{BroadcastStore, MAX_ACTIVE_PAGE_SIZE, broadcast_owner};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
+use belfry_core::ports::search::SearchQuery;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
@@ -201,7 +202,7 @@ impl FanOutLoop<'_> {
         if !broadcast.is_due(now) {
             return cleanup::delete_leftover_rows(self.deps, broadcast).await.map(drop);
         }
-        if self.is_too_late(&broadcast, now) {
+        if self.is_too_late(&broadcast, existing_fan_out.is_none(), now).await? {
             return self.halt(&broadcast, &broadcast.pause_as_late(now)).await;
         }
         if self.fan_outs.len() >= MAX_FAN_OUTS
@@ -223,9 +224,29 @@ impl FanOutLoop<'_> {
         Ok(())
     }
 
-    fn is_too_late(&self, broadcast: &Broadcast, now: UnixMs) -> bool {
-        let expiry = (self.deps.policy)().classes.get(&broadcast.class).map(|class| class.expiry);
-        expiry.is_some_and(|expiry| broadcast.is_too_late_to_begin(expiry, now))
+    /// A broadcast that `is_new` to this node may have stood still while every node was down. Its latest message tells.
+    async fn is_too_late(&self, broadcast: &Broadcast, is_new: bool, now: UnixMs) -> Result<bool, StoreError> {
+        let Some(expiry) = (self.deps.policy)().classes.get(&broadcast.class).map(|class| class.expiry) else {
+            return Ok(false);
+        };
+        let max_idle = expiry + broadcast.plan.rate.map_or(Duration::ZERO, |rate| rate.per());
+        if broadcast.is_too_late_to_begin(expiry, now) || !is_new || !broadcast.is_overdue(max_idle, now) {
+            return Ok(broadcast.is_too_late_to_begin(expiry, now));
+        }
+        let owner = broadcast_owner(broadcast);
+        let is_idle = async {
+            let group = Some(super::group_of(&*self.deps.broadcasts, &owner, broadcast.id).await?);
+            let accepted_from = Some(now.minus(max_idle));
+            let mut query = SearchQuery { group, accepted_from, limit: 1, ..SearchQuery::for_owner(owner.clone()) };
+            loop {
+                let page = self.deps.deliveries.search(query.clone()).await?;
+                if !page.records.is_empty() || page.next_cursor.is_none() {
+                    return Ok(page.records.is_empty());
+                }
+                query.after = page.next_cursor;
+            }
+        };
+        with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, is_idle).await
     }
 
     /// Writes the broadcast. Returns `false` if another writer changed it first.
