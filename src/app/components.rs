@@ -23,6 +23,7 @@ use belfry_history::catch_up::run_behind_gate;
 use belfry_inbox::Inboxes;
 use belfry_service::broadcasts::{BroadcastService, fan_out};
 use belfry_service::digests::{self};
+use belfry_service::ended_work::EndedWork;
 use belfry_service::events::publisher::EventQueues;
 use belfry_service::pauses::PauseService;
 use belfry_service::receipts::mailbox_worker;
@@ -236,6 +237,12 @@ impl AppComponents {
             self.supervisor.spawn("mailboxes", Arc::new(services.receipts()), mailbox_worker::run);
             let opt_outs = Arc::new(OptOutService::new(services.receipts(), self.stores.api_keys.clone()));
             self.supervisor.spawn("opt-outs", opt_outs, OptOutService::run);
+            let ended_work = EndedWork {
+                broadcasts: self.broadcast_service(services.clone()),
+                schedules: self.stores.schedules.clone(),
+                api_keys: self.stores.api_keys.clone(),
+            };
+            self.supervisor.spawn("ended work", Arc::new(ended_work), EndedWork::run);
         }
         if self.roles.has(Role::Worker) {
             let vault = self.vault.clone();

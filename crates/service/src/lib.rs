@@ -7,6 +7,7 @@ mod cap_check;
 pub mod dead_letters;
 pub mod deliveries;
 pub mod digests;
+pub mod ended_work;
 pub mod events;
 pub mod inbox;
 pub mod integrations;

@@ -5,6 +5,7 @@ pub mod attributes;
 mod cancellation;
 mod cells;
 pub mod columns;
+mod content_expiry;
 pub mod duration;
 pub mod fan_out;
 pub mod file;
@@ -172,7 +173,9 @@ impl BroadcastService {
                     self.emit_state_event(&new_broadcast);
                     return Ok(CreateBroadcastOutcome::New(Box::new(new_broadcast)));
                 }
-                CreateBroadcastResult::Exists(existing, existing_json) if existing_json == request_json => {
+                CreateBroadcastResult::Exists(existing, existing_json)
+                    if content_expiry::is_same_request(&existing_json, request_json) =>
+                {
                     return Ok(CreateBroadcastOutcome::Replayed(existing));
                 }
                 CreateBroadcastResult::Exists(existing, _) => return Ok(CreateBroadcastOutcome::Mismatch(existing.id)),
@@ -215,7 +218,8 @@ impl BroadcastService {
     ) -> Result<Option<Broadcast>, StoreError> {
         let id = BroadcastId::from_idempotency_key(&caller.tenant, &caller.environment, &caller.namespace, key);
         let owner = caller.owner();
-        if self.store.get_broadcast_content(&owner, id).await?.as_deref() != Some(request_json) {
+        let content = self.store.get_broadcast_content(&owner, id).await?;
+        if !content.is_some_and(|content| content_expiry::is_same_request(&content, request_json)) {
             return Ok(None);
         }
         self.deliveries.wait_until_durable().await?;

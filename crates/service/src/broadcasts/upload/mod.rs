@@ -19,7 +19,7 @@ use super::row::{AudienceRow, BroadcastContent};
 use super::stored_audience::RecipientFilter;
 use super::upload_notes::{NotesKey, SelectionProgress, UploadNotes};
 use super::workbook::{WorkbookPermit, WorkbookStream};
-use super::{BroadcastService, dedup_window};
+use super::{BroadcastService, content_expiry, dedup_window};
 
 /// Number of bytes parsed at a time.
 const PARSE_BATCH_BYTES: usize = 4 * 1024;
@@ -113,16 +113,20 @@ impl BroadcastService {
         id: BroadcastId,
         options: Options,
     ) -> Result<Option<AudienceUpload<'_>>, UploadError> {
+        let Some(request_json) = self.store.get_broadcast_content(owner, id).await? else { return Ok(None) };
         let begin = |stored: &Broadcast, now| {
             let updated = stored.begin_upload(now)?;
             let is_too_late = stored.has_forgotten_rows(dedup_window(&self.platform, stored), now);
-            if is_too_late { Err(BroadcastError::RowsForgotten) } else { Ok(updated) }
+            match (is_too_late, content_expiry::is_expired(&request_json)) {
+                (true, _) => Err(BroadcastError::RowsForgotten),
+                (_, true) => Err(BroadcastError::Finished),
+                _ => Ok(updated),
+            }
         };
         let update_result = self.update_broadcast(owner, id, begin).await?;
         let Some(update_result) = update_result else { return Ok(None) };
         let (broadcast, _) = update_result.map_err(UploadError::Refused)?;
         let upload = broadcast.upload.ok_or(UploadError::Refused(BroadcastError::UploadSuperseded))?;
-        let Some(request_json) = self.store.get_broadcast_content(owner, id).await? else { return Ok(None) };
         let content = BroadcastContent::from_stored(&request_json, "none")?;
         let row_id_deriver = RowIdDeriver::new(&self.platform.secret, id, &content.channels);
         let message_inputs = self.rows.message_inputs(&broadcast, &content).await?;
