@@ -24,7 +24,8 @@ pub struct ResultsView {
     pub sent: u64,
     /// Queued, scheduled, deferred or being sent. Rows that the broadcast has not reached are in its `progress.left`.
     pub waiting: u64,
-    /// Failed, expired, bounced, or not sent because of a blocked address or a cap.
+    /// Failed, expired, bounced, or not sent because of a blocked address or a cap. Once the broadcast is done, the
+    /// first page also counts the rows of its file that could not be read.
     pub missed: u64,
     /// It may have arrived.
     pub unknown: u64,

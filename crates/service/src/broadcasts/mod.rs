@@ -2,6 +2,7 @@
 //! path as if it had been submitted alone. State transitions are defined in [`belfry_domain::broadcast`].
 
 pub mod attributes;
+mod bad_rows;
 mod cancellation;
 mod cells;
 pub mod columns;

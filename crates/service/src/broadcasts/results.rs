@@ -40,6 +40,9 @@ impl BroadcastService {
         let query = self.notifications_query(broadcast).await?;
         let group = query.group.clone().unwrap_or_default();
         let mut results = BroadcastResults { group, next_cursor: after, ..BroadcastResults::default() };
+        if after.is_none() {
+            results.missed = self.missed_bad_rows(broadcast).await?;
+        }
         let deadline = self.platform.clock.monotonic() + PAGE_TIME_BUDGET;
         let policy = (self.platform.policy)();
         for _ in 0..MAX_SEARCHES_PER_PAGE {

@@ -13,6 +13,7 @@ use belfry_tables::ConsentValue;
 use serde::{Deserialize, Serialize};
 
 use super::BroadcastService;
+use super::bad_rows::bad_rows_key;
 use super::file::AudienceWarning;
 use super::file_fingerprint::fingerprint_key;
 use super::redaction::NamesPerson;
@@ -100,7 +101,7 @@ pub(crate) async fn erase_from_notes(
 impl BroadcastService {
     /// Deletes a broadcast. Its notes go first, because an erasure finds them only through it.
     pub(super) async fn remove_with_notes(&self, broadcast: &Broadcast) -> Result<(), StoreError> {
-        for key in all_keys(broadcast).into_iter().chain([fingerprint_key(broadcast)]) {
+        for key in all_keys(broadcast).into_iter().chain([fingerprint_key(broadcast), bad_rows_key(broadcast)]) {
             self.platform.vault.remove(key.into()).await?;
             store_deadline::renew();
         }

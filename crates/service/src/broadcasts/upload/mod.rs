@@ -244,6 +244,7 @@ impl AudienceUpload<'_> {
         let (broadcast, _) =
             update_result.ok_or(UploadError::Refused(BroadcastError::Finished))?.map_err(UploadError::Refused)?;
         self.service.emit_state_event(&broadcast);
+        self.service.write_bad_row_count(&broadcast, self.unreadable_row_count).await?;
         self.service.write_fingerprint(&broadcast, self.upload_number, self.reader.fingerprint).await?;
         let (data_columns, unused_columns) = match self.content.uses_template() {
             true => (data_columns, Vec::new()),
