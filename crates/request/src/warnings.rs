@@ -44,6 +44,9 @@ warning_codes! {
     OptInRemoved = "opt_in_removed",
     TopicBrandRemoved = "topic_brand_removed",
     BrandOverridesSender = "brand_overrides_sender",
+    AddressOfBlockedRecipient = "address_of_blocked_recipient",
+    ChannelWithoutProvider = "channel_without_provider",
+    WriteIgnored = "write_ignored",
 }
 
 /// Displayed as one member of a Structured Field List (RFC 8941): `code; message="…"`.

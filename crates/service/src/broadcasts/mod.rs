@@ -13,6 +13,7 @@ pub mod file;
 mod file_fingerprint;
 pub mod preview;
 mod preview_rows;
+mod preview_warnings;
 mod profile_data;
 mod recipient_name;
 mod redaction;

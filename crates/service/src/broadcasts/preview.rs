@@ -217,6 +217,7 @@ impl BroadcastService {
         // Discard the returned telemetry events, since this is only a preview.
         drop(self.intake.apply_suppressions(&mut batch).await);
         let policy = (self.platform.policy)();
+        self.add_row_warnings(&policy, &batch, &mut preview.warnings).await?;
         let calls = batch.iter().map(first_unsuppressed_call).collect();
         let is_capped = check_caps_full(&policy, &*self.caps, calls).await?;
         for (new_notification, ((zone, send_at), is_capped)) in
