@@ -148,8 +148,13 @@ impl RepeatFinder {
         self.options.row_choice(RowQuestion::Conflicting) == Some(RowChoice::Include)
     }
 
-    /// Decides about a row in the second pass. Call it once for each row, in order.
-    pub fn check(&mut self, row: &AudienceRow, destination: u64) -> RowVerdict {
+    pub fn may_repeat_destination(&self, destination: u64) -> bool {
+        self.candidates.contains(&destination)
+    }
+
+    /// Decides about a row in the second pass. Call it once for each row, in order. A blocked recipient's row sends
+    /// nothing, so no later row repeats it.
+    pub fn check(&mut self, row: &AudienceRow, destination: u64, is_blocked: bool) -> RowVerdict {
         let id = self.hash(&row.id);
         if !self.candidates.contains(&id) && !self.candidates.contains(&destination) {
             return RowVerdict::Keep;
@@ -184,7 +189,9 @@ impl RepeatFinder {
         {
             return RowVerdict::Remove;
         }
-        self.messages.entry(message).or_insert(row.line);
+        if !is_blocked {
+            self.messages.entry(message).or_insert(row.line);
+        }
         let id_use =
             self.ids.entry(id).or_insert(IdUse { first_line: row.line, first_values: values, message_count: 0 });
         id_use.message_count += 1;

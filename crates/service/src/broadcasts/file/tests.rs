@@ -182,9 +182,9 @@ fn repeats_are_found_at_any_distance_without_tracking_the_other_rows() {
     };
     let destination = |line: u64| line.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (1..=60_001).for_each(|line| finder.observe(&row(line), destination(line)));
-    assert!((1..=60_001).all(|line| finder.check(&row(line), destination(line)) == RowVerdict::Keep));
+    assert!((1..=60_001).all(|line| finder.check(&row(line), destination(line), false) == RowVerdict::Keep));
     assert_eq!(Vec::from_iter(finder.warnings().iter().map(|warning| warning.line)), [60_001]);
-    assert_eq!(finder.check(&row(60_001), destination(30_001)), RowVerdict::Remove);
+    assert_eq!(finder.check(&row(60_001), destination(30_001), false), RowVerdict::Remove);
     assert!(finder.memory_bytes() < 4_096);
 }
 

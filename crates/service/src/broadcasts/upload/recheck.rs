@@ -1,7 +1,10 @@
 //! The passes over an upload's stored rows that need to know the whole file.
 
+use std::collections::BTreeSet;
+
 use belfry_core::ports::broadcasts::ChunkId;
 use belfry_domain::broadcast::{Broadcast, BroadcastError};
+use futures::future::try_join_all;
 
 use super::{AudienceUpload, UploadError};
 use crate::broadcasts::file::{RowIdDeriver, RowVerdict};
@@ -43,7 +46,10 @@ impl AudienceUpload<'_> {
         let stored = self.read_chunk(chunk_id).await?;
         let rows = decode_chunk(&stored)?;
         let verdicts: Vec<RowVerdict> = match &mut self.pass {
-            Pass::RemoveRows => rows.iter().map(|row| self.recheck_row(row)).collect(),
+            Pass::RemoveRows => {
+                let blocked_lines = self.find_blocked_lines(&rows).await?;
+                rows.iter().map(|row| self.recheck_row(row, blocked_lines.contains(&row.line))).collect()
+            }
             Pass::CompareConflictingRows(numbering) => {
                 numbering.add_chunk(self.service, &self.repeats, chunk_index, &rows).await?;
                 Vec::new()
@@ -86,7 +92,17 @@ impl AudienceUpload<'_> {
         Ok(RowNumbering::new(broadcast, content, row_ids))
     }
 
-    fn recheck_row(&mut self, row: &AudienceRow) -> RowVerdict {
+    /// Looks only at the rows that may share their address with another.
+    async fn find_blocked_lines(&mut self, rows: &[AudienceRow]) -> Result<BTreeSet<u64>, UploadError> {
+        let opt_outs = self.reader.opt_outs();
+        let shared = rows.iter().filter(|row| self.repeats.may_repeat_destination(opt_outs.destination_hash(row)));
+        let named = Vec::from_iter(shared.filter_map(|row| Some((row.line, row.recipient_field("recipient")?))));
+        let reads = named.iter().map(|(_, id)| self.service.directory.recipients.is_blocked(&self.owner, id));
+        let results = try_join_all(Vec::from_iter(reads)).await?;
+        Ok(named.iter().zip(results).filter(|(_, is_blocked)| *is_blocked).map(|((line, _), _)| *line).collect())
+    }
+
+    fn recheck_row(&mut self, row: &AudienceRow, is_blocked: bool) -> RowVerdict {
         let opt_outs = self.reader.opt_outs();
         if opt_outs.is_duplicate(row) {
             opt_outs.warn_of_duplicate(row);
@@ -94,7 +110,7 @@ impl AudienceUpload<'_> {
         } else if opt_outs.is_undecided(row) {
             RowVerdict::Remove
         } else {
-            self.repeats.check(row, opt_outs.destination_hash(row))
+            self.repeats.check(row, opt_outs.destination_hash(row), is_blocked)
         }
     }
 
