@@ -1,12 +1,9 @@
 //! Lets a dashboard user add or correct a profile. The recipient's id is in the body, because it may be an address.
 
-use axum::Json;
 use axum::extract::{Extension, Request, State};
-use axum::http::StatusCode;
 use belfry_api::key_audit::AuditSummary;
 use belfry_api::problem::Problem;
-use belfry_api::recipients::RecipientView;
-use belfry_api::recipients::merge::merge_one;
+use belfry_api::recipients::merge::{SavedRecipient, merge_one};
 use belfry_api::request::auth::{Authorized, CanSend};
 use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::state::SharedApi;
@@ -32,7 +29,7 @@ pub(crate) async fn save(
     Extension(AuditSummary(audit_summary)): Extension<AuditSummary>,
     auth: Authorized<CanSend>,
     request: Request,
-) -> Result<(StatusCode, Json<RecipientView>), Problem> {
+) -> Result<SavedRecipient, Problem> {
     let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let json = body.json()?;
     let (id, is_new) = Problems::collect(|problems| {

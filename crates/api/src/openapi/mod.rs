@@ -67,7 +67,7 @@ fn finalize(document: &mut OpenApi) {
         if let Some(repeat) = &route.repeat {
             repeats::describe(operation, repeat);
         }
-        if matches!(route.method, Method::POST | Method::PUT) {
+        if matches!(route.method, Method::POST | Method::PUT | Method::PATCH) {
             responses::add_warning_header(operation);
         }
         responses::add_rate_limit_headers(operation);

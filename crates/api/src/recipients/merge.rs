@@ -6,16 +6,18 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::recipients::ImportDeviceResult;
+use belfry_core::ports::recipients::{ImportDeviceResult, Recipient};
 use belfry_directory::preferences::PreferenceScope;
 use belfry_directory::preferences::request::SettingsChange;
+use belfry_directory::recipients::Upserted;
 use belfry_directory::recipients::import::{ImportedDevice, ImportedRecipient, imported_recipient};
-use belfry_directory::recipients::patch::ProfilePatch;
+use belfry_directory::recipients::patch::{ProfilePatch, deleted_sequence};
 use belfry_directory::recipients::profiles::PlannedMerge;
 use belfry_directory::recipients::request::{InlineRecipient, read_patch};
 use belfry_request::fields::Problems;
 use belfry_request::object::request;
 use belfry_request::rules::valid_items;
+use belfry_request::warnings::{WarningCode, Warnings};
 use futures::future::try_join_all;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -26,6 +28,7 @@ use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::state::{Api, SharedApi};
+use crate::warnings::WarningHeaders;
 
 /// Each batch is one call to the store, with its own deadline.
 const DEVICES_PER_BATCH: usize = 500;
@@ -151,7 +154,7 @@ pub async fn patch(
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
     request: Request,
-) -> Result<(StatusCode, Json<RecipientView>), Problem> {
+) -> Result<SavedRecipient, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let patch = read_patch(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     merge_one(&api, &auth.caller.owner(), InlineRecipient { id, patch }).await
@@ -161,15 +164,26 @@ pub async fn patch(
 ///
 /// # Errors
 /// 409, 422 or 503.
-pub async fn merge_one(
-    api: &Api,
-    owner: &Owner,
-    person: InlineRecipient,
-) -> Result<(StatusCode, Json<RecipientView>), Problem> {
+pub async fn merge_one(api: &Api, owner: &Owner, person: InlineRecipient) -> Result<SavedRecipient, Problem> {
     let mut merges = plan(api, owner, vec![(String::new(), person)]).await?;
     write(api, owner, &merges).await?;
     let PlannedMerge { write, merged, .. } = merges.pop().ok_or_else(Problem::not_found)?;
-    Ok((upsert_status(write.is_new), Json(RecipientView::new(api, owner, write.id, &merged))))
+    Ok(saved_recipient(api, owner, write.id, &Upserted { value: merged, is_new: write.is_new }))
+}
+
+pub type SavedRecipient = (StatusCode, WarningHeaders, Json<RecipientView>);
+
+pub(super) fn saved_recipient(api: &Api, owner: &Owner, id: String, saved: &Upserted<Recipient>) -> SavedRecipient {
+    let mut warnings = Warnings::default();
+    if let Some(sequence) = deleted_sequence(&saved.value.profile).filter(|_| saved.value.profile.written_at.is_empty())
+    {
+        let message = format!(
+            "Nothing was stored, because a deleted recipient with this id had the sequence {sequence}. Send a higher \
+             sequence, or none."
+        );
+        warnings.add(WarningCode::WriteIgnored, message);
+    }
+    (upsert_status(saved.is_new), WarningHeaders(warnings), Json(RecipientView::new(api, owner, id, &saved.value)))
 }
 
 /// Create or change many recipients

@@ -233,13 +233,13 @@ pub async fn put(
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
     request: Request,
-) -> Result<(StatusCode, Json<RecipientView>), Problem> {
+) -> Result<merge::SavedRecipient, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let fields = read_patch(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     let owner = auth.caller.owner();
     let saved = api.call_store("put_profile", api.directory.recipients.replace_profile(&owner, &id, &fields)).await?;
     let saved = saved.map_err(Problem::invalid)?;
-    Ok((upsert_status(saved.is_new), Json(RecipientView::new(&api, &owner, id, &saved.value))))
+    Ok(merge::saved_recipient(&api, &owner, id, &saved))
 }
 
 /// Get a recipient

@@ -127,7 +127,7 @@ impl ProfilePatch {
 
     /// Whether the patch is no newer than a profile that was deleted. A repeat of its last write is not.
     pub(super) fn precedes_deletion(&self, profile: &Profile) -> bool {
-        self.sequence.is_some() && self.sequence <= profile.sequences.get(DELETED).copied()
+        self.sequence.is_some() && self.sequence <= deleted_sequence(profile)
     }
 
     /// Changes the fields that were last written before `at`, or with a lower sequence.
@@ -182,6 +182,12 @@ impl ProfilePatch {
         });
         limit_attribute_sequences(profile);
     }
+}
+
+/// Returns the highest sequence of a deleted profile with the same id.
+#[must_use]
+pub fn deleted_sequence(profile: &Profile) -> Option<i64> {
+    profile.sequences.get(DELETED).copied()
 }
 
 /// Returns the highest entry that covers a field.
