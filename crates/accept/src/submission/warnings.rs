@@ -5,7 +5,7 @@ use belfry_core::message::sms::count_sms_segments;
 use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::deliveries::PlannedNotification;
-use belfry_domain::{ChannelKind, State};
+use belfry_domain::{ChannelKind, ReasonCode, State};
 use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_templates::inputs::{ContentSource, RenderInputs};
 
@@ -58,11 +58,14 @@ pub(crate) fn check_suppressed(planned: &PlannedNotification, policy: &PolicySou
     if deliveries.all(|delivery| delivery.state == State::Suppressed || delivery.is_cc_or_bcc())
         && policy().classes.get(&planned.notification.class).is_some_and(|class| class.required)
     {
-        let message = format!(
-            "The required message {} will not be sent, because its address is suppressed. Lift the suppression if \
-             the address works again, or set the class's escalation to fall back to another channel.",
-            planned.notification.id
-        );
+        let mut reasons = planned.deliveries.iter().filter_map(|delivery| delivery.last_reason.as_ref());
+        let cause = if reasons.any(|reason| reason.code == ReasonCode::RecipientBlocked) {
+            "its recipient is blocked. Lift the block if they should get messages again."
+        } else {
+            "its address is suppressed. Lift the suppression if the address works again, or set the class's escalation \
+             to fall back to another channel."
+        };
+        let message = format!("The required message {} will not be sent, because {cause}", planned.notification.id);
         warnings.add(WarningCode::RequiredSuppressed, message);
     }
 }
