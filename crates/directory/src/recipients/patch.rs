@@ -106,8 +106,8 @@ impl ProfilePatch {
         self.email().is_some() && profile.email.is_some() && self.name().is_some_and(|name| Some(&name) != stored_name)
     }
 
-    /// Turns the stored guest into the one that this patch describes. The stored one fills in the rest only if the name is
-    /// absent or the same.
+    /// Turns the stored guest into the one that this patch describes. The stored one fills in the rest only if the name
+    /// is absent or the same.
     pub fn describe_guest(&self, guest: &mut Recipient, identity: &mut Identity) {
         if self.names_other_guest(&guest.profile, identity) {
             *guest = Recipient::default();
@@ -123,6 +123,13 @@ impl ProfilePatch {
             self.fields.retain(|field, _| !field.starts_with(ATTRIBUTE_PREFIX));
         }
         self.fields.extend(later.fields);
+    }
+
+    /// Leaves out the fields that were written after `at`, whatever the sequences say.
+    pub(super) fn yield_to_writes_after(&mut self, profile: &Profile, at: UnixMs) {
+        if self.sequence.is_some() {
+            self.fields.retain(|field, _| latest_of(&profile.written_at, field) <= Some(at));
+        }
     }
 
     /// Whether the patch is no newer than a profile that was deleted. A repeat of its last write is not.

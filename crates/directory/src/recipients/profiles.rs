@@ -157,6 +157,9 @@ impl RecipientService {
             let precedes_deletion = write.precedes_deletion(&base);
             write.is_new = stored.is_none() && !precedes_deletion;
             write.at = as_of.unwrap_or_else(|| self.next_write_time(&base));
+            for patch in [&mut write.patch].into_iter().chain(&mut write.later_patches) {
+                patch.yield_to_writes_after(&base, write.at);
+            }
             let Recipient { profile: old, devices } = stored.unwrap_or_default();
             let profile = self.merge(owner, &write, base)?;
             if profile.attributes.len() > MAX_ATTRIBUTES {
@@ -178,7 +181,8 @@ impl RecipientService {
         Ok(if problems.is_empty() { Ok(merges) } else { Err(problems) })
     }
 
-    /// Applies planned merges, each atomically. They are durable on return. Their addresses count as added at `added_at`.
+    /// Applies planned merges, each atomically. They are durable on return. Their addresses count as added at
+    /// `added_at`.
     pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>, added_at: UnixMs) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let bases = self.read_for_merge(owner, &writes).await?;
