@@ -176,7 +176,7 @@ pub struct Triggered {
 pub struct TriggerStatus {
     pub id: String,
     pub workflow: String,
-    /// `fanning_out`, `running`, `done` or `cancelled`.
+    /// `fanning_out`, `running`, `failed`, `done` or `cancelled`.
     pub state: String,
     /// The number of runs by state.
     pub runs: BTreeMap<String, u64>,

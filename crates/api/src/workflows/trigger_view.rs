@@ -49,8 +49,8 @@ pub struct TriggerView {
     pub version: String,
     #[schema(format = DateTime)]
     pub created_at: String,
-    /// `fanning_out` while runs are being created, `running` while a run can still send or be redriven, `done`, or
-    /// `cancelled`.
+    /// `fanning_out` while runs are being created, `running` while a run can still send, `failed` while only a redrive
+    /// can, `done`, or `cancelled`.
     pub state: String,
     /// Public name of the API key, event source or schedule that triggered the workflow.
     pub requested_by: String,

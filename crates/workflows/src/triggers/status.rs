@@ -17,7 +17,7 @@ use crate::runs::record::{NO_ADDRESS_COUNTER, OPEN_BATCH_RUNS_COUNTER, count_ope
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TriggerStatus {
     pub receipt: TriggerReceipt,
-    /// `cancelled`, `fanning_out`, `running` while a run can still send or be redriven, or `done`.
+    /// `cancelled`, `fanning_out`, `running`, `failed` while only a redrive can still send, or `done`.
     pub state_name: &'static str,
     /// Public id of the API key that made the request.
     pub requested_by: String,
@@ -61,11 +61,13 @@ impl Triggers {
         let Some(trigger) = self.trigger_records.load_trigger(owner, id).await? else { return Ok(None) };
         let counters = self.records.store.get_counters(id.0).await?;
         let Trigger { state, content, .. } = &*trigger;
-        let state_name = match state.phase {
+        let failed_count = counters.get("failed").and_then(|count| u64::try_from(*count).ok());
+        let state_name = match (&state.phase, count_open_runs(&counters)) {
             _ if state.cancelled_at.is_some() => "cancelled",
-            Phase::FanOut(_) => "fanning_out",
-            _ if count_open_runs(&counters) > 0 => "running",
-            _ => "done",
+            (Phase::FanOut(_), _) => "fanning_out",
+            (_, 0) => "done",
+            (_, open_count) if Some(open_count) == failed_count => "failed",
+            _ => "running",
         };
         let mut runs: BTreeMap<String, u64> =
             counters.into_iter().filter_map(|(name, count)| Some((name, u64::try_from(count).ok()?))).collect();
