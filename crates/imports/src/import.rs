@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::BuildHasher as _;
 use std::pin::pin;
 
-use belfry_tables::{Item, JOINED_ROWS_MESSAGE, Options, Row, RowChoice, RowQuestion};
+use belfry_tables::{Consent, Item, JOINED_ROWS_MESSAGE, Options, Row, RowChoice, RowQuestion};
 use futures::future::try_join_all;
 use futures::{Stream, TryStreamExt as _};
 use http::StatusCode;
@@ -107,6 +107,10 @@ impl<'a, T: Target, A: ImportApi> Import<'a, T, A> {
                 Item::Row(row) => self.add_row(&row, parser.as_ref(), options),
                 Item::BadRow(problem) => {
                     self.report.rows += 1;
+                    if let Some((parser, rows)) = parser.as_ref().zip(problem.alignments).filter(|_| T::STORES_OPT_OUTS)
+                    {
+                        self.opt_outs.extend(misaligned_opt_outs(self.target, parser, &rows, &self.file_check.survey));
+                    }
                     self.report.add_invalid_row(problem.line, problem.message);
                 }
                 Item::Note(note) => self.report.warn(note.line, note.message, note.is_corruption),
@@ -289,4 +293,23 @@ fn address_opt_outs<T: Target>(target: &T, parser: &IdParser, row: &Row, survey:
     let columns = parser.opt_outs(row).filter(|_| T::STORES_OPT_OUTS);
     let opt_outs = columns.flat_map(|column| OptOut::from_column(row, &item, column));
     opt_outs.chain(target.opt_out("", &parser.header, row, survey)).filter(OptOut::has_address).collect()
+}
+
+/// Returns the opt-outs of a row with too many cells. The extra cell is more often before a consent column than after
+/// it, so a yes that is counted from the end is believed.
+fn misaligned_opt_outs<T: Target>(target: &T, parser: &IdParser, rows: &[Row; 2], survey: &T::Survey) -> Vec<OptOut> {
+    let [own, shifted] = rows;
+    let id = parser.parse(own, drop).ok().flatten().filter(|_| parser.header.column_index("recipient") == Some(0));
+    let items = rows.each_ref().map(|row| target.item("", &parser.header, row, survey, drop));
+    let email =
+        items.iter().map(|item| &item["email"]).find(|email| email.as_str().is_some_and(|text| text.contains('@')));
+    let phone = items.iter().map(|item| &item["phone"]).find(|phone| phone.is_string());
+    let profile = json!({"id": id, "email": email, "phone": phone});
+    let opt_outs = parser.consent_columns.iter().flat_map(|column| {
+        let cell = shifted.cell(column.index);
+        let is_answered = !cell.is_empty() && matches!(column.read(cell), Consent::Subscribed);
+        let is_shifted = column.index > 0 && (is_answered || column.opts_out(shifted));
+        OptOut::from_column(if is_shifted { shifted } else { own }, &profile, column)
+    });
+    opt_outs.filter(|opt_out| id.is_some() || opt_out.has_address()).collect()
 }

@@ -34,15 +34,18 @@ pub struct LineProblem {
     pub message: String,
     /// Whether the encoding or quoting is damaged, in which case other rows may be wrong too.
     pub is_corruption: bool,
+    /// For a row with too many cells: its cells in their own columns, and counted from the end. Each is in its place in
+    /// one of the two. Only an opt-out is read from them, because that must not be lost.
+    pub alignments: Option<Box<[Row; 2]>>,
 }
 
 impl LineProblem {
     pub(crate) fn new(line: u64, message: impl Into<String>) -> Self {
-        Self { line, message: message.into(), is_corruption: false }
+        Self { line, message: message.into(), is_corruption: false, alignments: None }
     }
 
-    pub(crate) fn corruption(line: u64, message: impl Into<String>) -> Self {
-        Self { line, message: message.into(), is_corruption: true }
+    pub fn corruption(line: u64, message: impl Into<String>) -> Self {
+        Self { line, message: message.into(), is_corruption: true, alignments: None }
     }
 }
 

@@ -147,7 +147,14 @@ impl<'o> Import<'o> {
                     self.report.add_columns(parser.header());
                 }
                 Item::Row(row) => self.add_row(&row),
-                Item::BadRow(problem) => self.report.add_error(problem.line, problem.message),
+                Item::BadRow(problem) => {
+                    for row in problem.alignments.iter().flat_map(|rows| rows.iter()) {
+                        if self.parser.as_ref().is_some_and(|parser| parser.parse(row).is_ok()) {
+                            self.add_row(row);
+                        }
+                    }
+                    self.report.add_error(problem.line, problem.message);
+                }
                 Item::Note(note) => {
                     self.report.is_damaged |= note.is_corruption;
                     self.report.warn(note.line, &row_questions::with_flag(&note.message));

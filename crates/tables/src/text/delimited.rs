@@ -198,12 +198,15 @@ impl DataSection {
             _ if scanner.has_stray_quote => LineProblem::corruption(line, STRAY_QUOTE_MESSAGE),
             None => return Ok(None),
             // An extra cell, even an empty one, may come from a separator inside a cell, which shifts all later cells.
-            Some(_) if row.cell_ends.len() > self.column_count => LineProblem::new(
-                line,
-                format!("has {} cells, but the header has {}", row.cell_ends.len(), self.column_count),
-            ),
+            Some(_) if row.cell_ends.len() > self.column_count => {
+                let message = format!("has {} cells, but the header has {}", row.cell_ends.len(), self.column_count);
+                let aligned = |skipped| Row::new(line, row.cells().skip(skipped).take(self.column_count));
+                let alignments = Some(Box::new([0, row.cell_ends.len() - self.column_count].map(aligned)));
+                LineProblem { alignments, ..LineProblem::new(line, message) }
+            }
             Some(last_filled_column) if last_filled_column > self.last_named_column_index => {
-                LineProblem::new(line, "has data after the last named column")
+                let alignments = Some(Box::new([row.clone(), Row::new(line, row.cells().skip(1))]));
+                LineProblem { alignments, ..LineProblem::new(line, "has data after the last named column") }
             }
             Some(_) => {
                 row.has_joined_rows = scanner.quoted_line_break_count > 0

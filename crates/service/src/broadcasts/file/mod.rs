@@ -153,9 +153,7 @@ impl AudienceReader {
                     None
                 }
                 Item::Row(row) if row.has_joined_rows => {
-                    let problem =
-                        LineProblem { line: row.line, message: JOINED_ROWS_MESSAGE.into(), is_corruption: true };
-                    Some(Err(self.record_problem(problem)))
+                    Some(Err(self.record_problem(LineProblem::corruption(row.line, JOINED_ROWS_MESSAGE))))
                 }
                 Item::Row(row) => self.parse_table_row(&row),
                 Item::Json { line, text } => {
@@ -192,7 +190,7 @@ impl AudienceReader {
     }
 
     /// Converts a line's problem into a row problem, and records it in `damage` if it is the first sign of corruption.
-    fn record_problem(&mut self, LineProblem { line, message, is_corruption }: LineProblem) -> RowProblem {
+    fn record_problem(&mut self, LineProblem { line, message, is_corruption, .. }: LineProblem) -> RowProblem {
         let problem = RowProblem { line, field: String::new(), problem: message };
         if is_corruption {
             self.damage.get_or_insert_with(|| problem.clone());
