@@ -26,6 +26,16 @@ impl Importer {
         output.stdout + &output.stderr
     }
 
+    /// Returns each one's masked address and kind, sorted.
+    fn suppressions(&self) -> Vec<String> {
+        let output = run(self.dir.path(), &["suppressions", "list", "--output", "json"], &[]);
+        let list: Value = serde_json::from_str(&output.stdout).unwrap();
+        let describe = |entry: &Value| ["address", "kind"].map(|name| entry[name].as_str().unwrap()).join(" ");
+        let mut entries = Vec::from_iter(list.get("data").unwrap_or(&list).as_array().unwrap().iter().map(describe));
+        entries.sort();
+        entries
+    }
+
     #[track_caller]
     fn assert_stored(&self, id: &str, expected: &Value) {
         let output = run(self.dir.path(), &["export", "--recipient", id], &[]);
@@ -240,4 +250,33 @@ fn a_token_belongs_to_the_row_that_was_last_active_in_either_order() {
         assert_eq!(json!(devices), json!([null, "s2", "s4", null]));
         assert_eq!(read(&["preferences", "show", &format!("dan{round}")])["every"], json!({"apns": false}));
     }
+}
+
+/// Each file has the usual fields of its service, and `ann` and `bob`, who have not opted out.
+#[test]
+fn a_stock_export_imports_everybody_without_a_question() {
+    let importer = Importer::start();
+    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/cli/exports")).unwrap() {
+        let path = entry.unwrap().path();
+        let flags: &[&str] = if path.ends_with("mailchimp.csv") { &["--map", "EUID=recipient"] } else { &[] };
+        let output = importer.import(&std::fs::read_to_string(&path).unwrap(), flags, 0);
+        assert!(!output.contains("not understood") && !output.contains("skipped"), "{path:?}: {output}");
+        assert!(output.contains("0 invalid"), "{path:?}: {output}");
+    }
+    assert_eq!(importer.suppressions(), ["c…@example.com hard_bounce", "d…@example.com complaint"]);
+    assert!(importer.import("email,id,blocked\neva@example.com,eva,yes", &[], 1).contains("not understood"));
+}
+
+#[test]
+fn a_row_with_a_cell_too_many_keeps_its_opt_out() {
+    let importer = Importer::start();
+    let file = "id,name,email,vip,unsubscribed\n\
+        ann,Lee, Ann,ann@example.com,false,true\n\
+        bob,Bob,bob@example.com,false,true,\n\
+        cat,Roe, Cat,cat@example.com,true,false\n\
+        dan,Dan,dan@example.com,false,true,called on Monday";
+    assert!(importer.import(file, &[], 1).contains("4 invalid"));
+    std::fs::write(importer.dir.path().join("list"), "name,email\nDoe, Eva,eva@example.com").unwrap();
+    run(importer.dir.path(), &["suppressions", "import", "list", "--kind", "unsubscribe"], &[]);
+    assert_eq!(importer.suppressions(), ["a", "b", "d", "e"].map(|first| format!("{first}…@example.com unsubscribe")));
 }

@@ -4,6 +4,7 @@
 //! user sees what was understood, and the `consent` option says what the other values mean.
 
 mod answers;
+mod exports;
 mod names;
 mod survey;
 #[cfg(test)]
@@ -116,6 +117,7 @@ impl ConsentColumn {
         let columns = header.columns.iter().enumerate();
         columns
             .filter(|(_, column)| column.field.is_none() && !column.is_dropped(options))
+            .filter(|(_, column)| !exports::is_other_column(header, &comparison_key(&column.name), options))
             .filter_map(|(index, column)| Self::new(index, &column.name, options))
             .collect()
     }
@@ -231,6 +233,9 @@ impl ConsentColumn {
             Format::BounceReason => Consent::Bounced,
             Format::OptIn => read_agreement(cell).map_or(Consent::Unknown, subscribed_if),
             Format::OptOut => read_flag_or_time(cell).map_or(Consent::Unknown, |is_out| subscribed_if(!is_out)),
+            Format::EventFlag(event) => {
+                read_flag(cell).map_or(Consent::Unknown, |is_set| if is_set { event } else { Consent::Neutral })
+            }
             Format::EventTime(event) => time::read(cell).map_or(Consent::Unknown, |_| event),
         }
     }

@@ -46,6 +46,8 @@ pub(super) enum Format {
     OptIn,
     /// The time at which this happened, if it has.
     EventTime(Consent),
+    /// Whether this has happened.
+    EventFlag(Consent),
     /// Why the address bounced, if it has.
     BounceReason,
     /// Only words. The name does not say what true and false would mean.
@@ -197,6 +199,10 @@ impl NameWords {
 fn certain_format(key: &str) -> Option<Format> {
     if key == "cleantime" {
         Some(Format::EventTime(Consent::Bounced))
+    } else if key == "hashardbounced" {
+        Some(Format::EventFlag(Consent::Bounced))
+    } else if key == "markedemailasspam" {
+        Some(Format::EventFlag(Consent::Complained))
     } else if key.ends_with("hardbouncereason") {
         Some(Format::BounceReason)
     } else if matches_pattern(key, OPT_OUT_STEMS, |suffix| TIME_SUFFIXES.contains(suffix))
