@@ -116,7 +116,7 @@ fn slow_every_fact_holds_in_every_place() {
 
 #[test]
 fn the_manual_prints_the_table() {
-    let manual = include_str!("../../../docs/recipients.md");
+    let manual = include_str!("../../../docs/recipients-reference.md");
     for place in Place::ALL {
         for class in CLASSES {
             let outcomes = Fact::ALL[1..].iter().map(|&fact| match (Cell { place, fact, class }).expected() {
