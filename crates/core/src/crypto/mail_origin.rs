@@ -76,7 +76,10 @@ mod tests {
             person: Some("cd".repeat(16)),
         };
         let sealed = origin.seal(&secret, delivery, 1);
-        assert_eq!(sealed, "GOLDEN");
+        // Emails that were sent with this text must stay readable.
+        let golden = "qND5x4LFaqoj9APOiPMKwX6t0U_SIehN1fcdH2VhTdb7hXWijdqdvsf1wWbrspcHT6sgjNzin_KXkpXBx2aLVEXGvqrSLv\
+            Iz4TESRAscM2E0RMqSBv1DcHnVH_rg_E7F2up5xvuBaN6xspNH3pQuCLQhNNTHkHuSxBWlcQaDM_ro";
+        assert_eq!(sealed, golden);
         assert_eq!(MailOrigin::open(&secret, delivery, 1, &sealed), Some(origin));
         assert_eq!(MailOrigin::open(&secret, delivery, 2, &sealed), None);
         assert_eq!(MailOrigin::open(&Secret::new(&[8; 32]), delivery, 1, &sealed), None);
