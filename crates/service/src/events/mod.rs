@@ -9,6 +9,7 @@ mod dry_run;
 mod embedded_json;
 pub mod envelope;
 mod epoch;
+pub(crate) mod erased_deliveries;
 mod inbound;
 mod misses;
 mod outbound;

@@ -19,9 +19,9 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::delivery::StateName;
 
+use super::erased_deliveries::count_lost_deliveries;
 use super::outbound;
 use crate::background::{RETRY_DELAY, catch_panic};
-use crate::privacy::count_lost_deliveries;
 use crate::replies::{QueuedReply, ReplyService, queue_key};
 use crate::workflows::Workflows;
 

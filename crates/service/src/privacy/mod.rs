@@ -3,7 +3,6 @@
 mod audiences;
 mod deletion;
 mod destinations;
-mod erased_deliveries;
 mod erasure;
 mod erasure_steps;
 mod export;
@@ -24,7 +23,7 @@ use belfry_core::ports::broadcasts::BroadcastStore;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::recipients::{Profile, Recipient};
-use belfry_core::ports::retention::RetentionStore;
+use belfry_core::ports::retention::{RecordVersion, RetentionStore};
 use belfry_core::ports::schedules::ScheduleStore;
 use belfry_core::ports::search::{NamedRecipient, SearchQuery};
 use belfry_core::ports::suppressions::{self, Addressee, SuppressionEntry};
@@ -32,18 +31,19 @@ use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::RunEraser;
 use belfry_directory::Directory;
 use belfry_domain::ChannelKind;
+use belfry_domain::notification::NotificationRecord;
 use belfry_inbox::Inboxes;
 use belfry_request::fields::Problems;
 use belfry_request::object::Field;
 use belfry_request::rules::{Reader, Rule};
 use belfry_request::{address, rules};
 
-pub(crate) use self::erased_deliveries::count_lost_deliveries;
 pub use self::erasure::ErasureReport;
 pub use self::export::{ExportCursor, ExportedRecord, SubjectExport};
 use self::subject::AddressHashes;
 use crate::deliveries::DeliveryService;
 use crate::events::dead_events::DeadEventStore;
+use crate::events::erased_deliveries::mark_as_erased;
 use crate::replies::ReplyService;
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -155,6 +155,13 @@ impl PrivacyService {
             |hash: &String| SearchQuery { address_hash: Some(hash.clone()), ..SearchQuery::for_owner(owner.clone()) };
         let by_guest = hashes.guests.iter().map(by_id);
         subject.recipient.iter().map(by_id).chain(hashes.all().map(by_address)).chain(by_guest).collect()
+    }
+
+    /// Replaces each record with a tombstone, unless it has changed. Returns whether it did.
+    async fn delete_records(&self, records: &[&NotificationRecord]) -> Result<Vec<bool>> {
+        mark_as_erased(&self.platform, records).await?;
+        let versions = records.iter().map(|record| RecordVersion::from_record(record)).collect();
+        self.retention.tombstone_records(versions).await
     }
 
     async fn find_suppressions(&self, owner: &Owner, hashes: Vec<String>) -> Result<Vec<SuppressionEntry>> {
