@@ -27,6 +27,14 @@ pub(super) struct LazyDestinations {
     loaded: OnceCell<Result<ByRecipient, StoreError>>,
 }
 
+/// Leaves out the destinations that were added after `at`, unless the recipient was unknown then.
+#[derive(Clone, Copy)]
+pub struct AsOf {
+    pub at: UnixMs,
+    /// Whether they had a profile or a device. A destination also shows that they were known.
+    pub was_known: bool,
+}
+
 impl LazyDestinations {
     pub fn new(vault: Arc<Vault>, owner: Owner, recipients: Vec<String>) -> Self {
         Self { vault, owner, recipients, loaded: OnceCell::new() }
@@ -39,7 +47,7 @@ impl LazyDestinations {
         request: &Node<'_>,
         class: Option<&Class>,
         escalation: Option<&Escalation>,
-        as_of: Option<UnixMs>,
+        as_of: Option<AsOf>,
     ) -> Result<(), FieldProblem> {
         let channels = channels_to_fill(to, request, class, escalation);
         let Some(recipient) = to.recipient.as_ref().filter(|_| !channels.is_empty()) else { return Ok(()) };
@@ -55,9 +63,14 @@ impl LazyDestinations {
             Some(Err(_)) => return Err(unreadable::destinations()),
         };
         let brand = request.member("brand").and_then(Node::text);
+        let latest = as_of
+            .filter(|as_of| {
+                as_of.was_known || stored.values().any(|destination| destination.added_at <= Some(as_of.at))
+            })
+            .map(|as_of| as_of.at);
         for channel in channels {
             for (id, destination) in stored.iter().filter(|(_, destination)| destination.receives(channel, brand)) {
-                let is_too_new = as_of.is_some() && destination.added_at > as_of;
+                let is_too_new = latest.is_some() && destination.added_at > latest;
                 if !is_too_new
                     && !to.stored.iter().any(|added| added.channel == channel && added.address == destination.address)
                 {

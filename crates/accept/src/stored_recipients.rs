@@ -17,7 +17,7 @@ use belfry_request::{address, phone};
 use belfry_templates::inputs::{Destinations, FrozenDevice};
 
 use super::brands::LoadedBrands;
-use super::destinations::LazyDestinations;
+use super::destinations::{AsOf, LazyDestinations};
 use super::loader::ReferenceLoader;
 use super::push_types::TokenSelection;
 use super::templates::LoadedTemplates;
@@ -36,8 +36,7 @@ pub struct RequestContext<'a> {
 pub struct StoredRecipients {
     by_id: BTreeMap<String, (Recipient, Person)>,
     pub(super) destinations: Option<Arc<LazyDestinations>>,
-    /// If set, the destinations that were added later are left out.
-    pub(super) destinations_as_of: Option<UnixMs>,
+    pub(super) destinations_as_of: Option<AsOf>,
     /// The ids that were deleted after they were chosen. Set only by [`ReferenceLoader::load_chosen_recipients`].
     deleted: BTreeSet<String>,
     /// Whether they were read from a Redis that may have lost their latest changes.
@@ -122,13 +121,13 @@ impl StoredRecipients {
     /// whether they have any such. Without `knows_device_ages`, all devices stay.
     #[must_use]
     pub fn as_of(&self, id: &str, at: UnixMs, knows_device_ages: bool) -> (Self, bool) {
-        let (mut has_later_address, mut had_profile) = (false, false);
+        let (mut has_later_address, mut was_known) = (false, false);
         let earlier = self.with_change(id, |recipient, _| {
-            had_profile = recipient.profile.existed_at(at);
+            was_known = recipient.was_known_at(at);
             has_later_address = recipient.remove_addresses_added_after(at)
                 | (knows_device_ages && recipient.remove_devices_added_after(at));
         });
-        (Self { destinations_as_of: had_profile.then_some(at), ..earlier }, has_later_address)
+        (Self { destinations_as_of: Some(AsOf { at, was_known }), ..earlier }, has_later_address)
     }
 
     /// Whether a recipient was deleted after being chosen. `read_id` is called only if somebody was.

@@ -52,10 +52,22 @@ impl Recipient {
         has_later_email || has_later_phone
     }
 
-    /// Like [`Self::remove_addresses_added_after`]. Many recipients have devices and never a profile.
+    /// Many recipients have devices and never a profile.
+    #[must_use]
+    pub fn was_known_at(&self, at: UnixMs) -> bool {
+        self.profile.existed_at(at) || self.devices.iter().any(|device| !device.is_added_after(at))
+    }
+
+    /// Removes the devices that were added after `at`, unless the recipient was unknown then. Returns whether there
+    /// were any.
     pub fn remove_devices_added_after(&mut self, at: UnixMs) -> bool {
-        let is_later = |device: &Device| device.added_at.unwrap_or(device.registered_at) > at;
-        let existed = self.profile.existed_at(at) || !self.devices.iter().all(is_later);
-        self.devices.extract_if(.., |device| existed && is_later(device)).count() > 0
+        let was_known = self.was_known_at(at);
+        self.devices.extract_if(.., |device| was_known && device.is_added_after(at)).count() > 0
+    }
+}
+
+impl Device {
+    fn is_added_after(&self, at: UnixMs) -> bool {
+        self.added_at.unwrap_or(self.registered_at) > at
     }
 }
