@@ -34,10 +34,10 @@ fn is_stopped_by_deletion(policy: &Policy, AdmissionInput { delivery, notificati
 }
 
 fn address_rule(engine: &EngineState, policy: &Policy, candidate: AdmissionInput<'_>) -> AddressRule {
-    let AdmissionInput { delivery, notification, inputs, .. } = candidate;
+    let AdmissionInput { delivery, notification, .. } = candidate;
     if !delivery.channel.has_profile_address() {
         AddressRule::Keep
-    } else if inputs.is_some_and(|inputs| engine.deps.renderer.contains_login_code(inputs)) {
+    } else if has_login_code(engine, candidate) {
         AddressRule::Suppress
     } else {
         policy.address_rule(delivery, notification)
@@ -46,8 +46,11 @@ fn address_rule(engine: &EngineState, policy: &Policy, candidate: AdmissionInput
 
 /// Whether it carries a login code that an earlier stage has tried to deliver elsewhere.
 pub(super) fn is_fallback_code(engine: &EngineState, candidate: AdmissionInput<'_>) -> bool {
-    candidate.delivery.escalation_stage.is_some_and(|stage| stage.number > 1)
-        && candidate.inputs.is_some_and(|inputs| engine.deps.renderer.contains_login_code(inputs))
+    candidate.delivery.escalation_stage.is_some() && has_login_code(engine, candidate)
+}
+
+fn has_login_code(engine: &EngineState, candidate: AdmissionInput<'_>) -> bool {
+    candidate.inputs.is_some_and(|inputs| engine.deps.renderer.contains_login_code(inputs))
 }
 
 async fn is_code_void(
@@ -74,7 +77,10 @@ pub(super) async fn check(
 ) -> Result<Option<DeliveryEvent>, StoreError> {
     let AdmissionInput { delivery, notification, .. } = candidate;
     let policy = engine.policy();
-    if is_stopped_by_deletion(&policy, candidate) && removals.is_deleted_since(notification.created_at) {
+    // A deletion voids a login code.
+    if removals.is_deleted_since(notification.created_at)
+        && (is_stopped_by_deletion(&policy, candidate) || has_login_code(engine, candidate))
+    {
         return Ok(Some(suppress(ReasonCode::RecipientRemoved)));
     }
     if is_fallback_code(engine, candidate) && is_code_void(engine, notification, removals).await? {

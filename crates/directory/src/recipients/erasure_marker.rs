@@ -1,4 +1,4 @@
-//! Keeps a stalled trigger from storing an erased profile again.
+//! Keeps a stalled trigger from storing an erased profile again, and voids the erased person's login codes.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::RecipientService;
 
-/// Far longer than a node can take between reading a trigger and writing its profiles.
+/// Far longer than a node can take between reading a trigger and writing its profiles, and as long as a login
+/// code can be valid.
 const MARKER_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Serialize, Deserialize)]
@@ -33,9 +34,14 @@ impl RecipientService {
         self.platform.vault.replace(marker_key(owner, id).into(), mark).await
     }
 
+    /// Returns when the recipient was erased, if that was within the last hour.
+    pub async fn erased_at(&self, owner: &Owner, id: &str) -> Result<Option<UnixMs>> {
+        Ok(self.platform.vault.get(marker_key(owner, id)).await?.map(|ErasedAt(at)| at))
+    }
+
     /// Deletes a recipient whom a request from `requested_at` has just created, if they were erased in between.
     pub async fn remove_if_erased_since(&self, owner: &Owner, id: &str, requested_at: UnixMs) -> Result<()> {
-        if self.platform.vault.get(marker_key(owner, id)).await?.is_some_and(|ErasedAt(at)| at >= requested_at) {
+        if self.erased_at(owner, id).await? >= Some(requested_at) {
             self.store.remove_recipient(owner, id).await?;
         }
         Ok(())

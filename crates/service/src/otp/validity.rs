@@ -26,8 +26,8 @@ pub(super) struct CodeValidity<'a> {
     read: GatedRead<'a>,
     last_loss: Option<LastLoss>,
     removals: Removals,
-    /// When the latest code was sent to a device that the recipient no longer has.
-    last_lost_push_at: Option<UnixMs>,
+    /// When the latest code was sent to a device that the recipient no longer has, or when they were erased.
+    void_until: Option<UnixMs>,
 }
 
 impl<'a> CodeValidity<'a> {
@@ -45,6 +45,10 @@ impl<'a> CodeValidity<'a> {
         let ids = Vec::from_iter(state?.iter().flat_map(LoginCodeState::notifications));
         let deliveries = service.deliveries.without_history();
         let records = try_join_all(ids.into_iter().map(|id| deliveries.read(&owner, id))).await?;
+        let erased_at = match records.iter().any(Option::is_none) {
+            true => service.loader.recipients.erased_at(&owner, &scope.recipient).await?,
+            false => None,
+        };
         let has_device =
             |record: &NotificationRecord| record.deliveries.iter().any(|own| own.stored_device_id().is_some());
         let mut pushes = Vec::from_iter(records.into_iter().flatten().filter(has_device));
@@ -52,8 +56,8 @@ impl<'a> CodeValidity<'a> {
             let stored = service.loader.recipients.get_recipient(&owner, &scope.recipient).await?.unwrap_or_default();
             pushes.retain(|record| removals.has_lost_address_of(record, &stored.devices));
         }
-        let last_lost_push_at = pushes.iter().map(|record| record.notification.created_at).max();
-        Ok(Self { platform, document_key, read, last_loss, removals, last_lost_push_at })
+        let void_until = pushes.iter().map(|record| record.notification.created_at).chain(erased_at).max();
+        Ok(Self { platform, document_key, read, last_loss, removals, void_until })
     }
 
     fn hash(&self, label: &str, text: &str) -> Key {
@@ -93,7 +97,7 @@ impl<'a> CodeValidity<'a> {
         let hashes = Vec::from_iter(state.address_hashes().chain(next_addresses.values()).cloned());
         state.void_codes(|code| {
             let issued_at = code.expires_at.minus(lifetime);
-            Some(issued_at) <= self.last_lost_push_at
+            Some(issued_at) <= self.void_until
                 || hashes.iter().any(|hash| self.removals.block_reason(hash, issued_at).is_some())
         });
     }
