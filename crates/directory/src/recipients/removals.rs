@@ -35,7 +35,7 @@ impl RecipientService {
         let Some(highest) = profile.sequences.values().copied().max() else { return Ok(()) };
         let note = |stored: &mut Option<Removals>| {
             let removals = stored.get_or_insert_default();
-            removals.deleted_at.get_or_insert(self.platform.clock.now());
+            removals.deleted_at = Some(self.platform.clock.now());
             removals.deleted_sequence = removals.deleted_sequence.max(Some(highest));
         };
         self.platform.vault.replace(self.removals_key(owner, id), note).await?;
