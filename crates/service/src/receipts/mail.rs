@@ -133,7 +133,7 @@ impl ReceiptService {
         }
         let Some(event) = event else { return Ok(outcome) };
         let recorded = self.apply_receipt_event(provider, delivery, &event).await?;
-        Ok(if outcome == ReceiptOutcome::Applied { outcome } else { recorded })
+        Ok(if outcome == ReceiptOutcome::Applied && recorded != ReceiptOutcome::Duplicate { outcome } else { recorded })
     }
 
     async fn apply_without_record(
