@@ -3881,7 +3881,8 @@ export interface components {
             has_more: boolean;
             /**
              * Format: int64
-             * @description Failed, expired, bounced, or not sent because of a blocked address or a cap.
+             * @description Failed, expired, bounced, or not sent because of a blocked address or a cap. Once the broadcast is done, the
+             *     first page also counts the rows of its file that could not be read.
              */
             missed: number;
             /** @description Send as `cursor` to continue. Present when `has_more` is true. */
@@ -4875,6 +4876,11 @@ export interface components {
             block?: components["schemas"]["RecipientBlock"];
             /** @description On the first page, if there are any. Their URLs are credentials, and stay masked. */
             destinations?: components["schemas"]["Destination"][];
+            /**
+             * @description On the first page, the guests that are stored under the person's email addresses. Their notifications are
+             *     included.
+             */
+            guests?: components["schemas"]["StoredRecipient"][];
             has_more: boolean;
             /** @description Newest first, up to 200 per page. */
             inbox: components["schemas"]["InboxMessage"][];
@@ -8120,8 +8126,8 @@ export interface components {
             sequence?: number;
             skipped: components["schemas"]["SkippedRecipients"];
             /**
-             * @description `fanning_out` while runs are being created, `running` while a run can still send or be redriven, `done`, or
-             *     `cancelled`.
+             * @description `fanning_out` while runs are being created, `running` while a run can still send, `failed` while only a redrive
+             *     can, `done`, or `cancelled`.
              */
             state: string;
             /**
@@ -9155,7 +9161,7 @@ export interface components {
     parameters: never;
     requestBodies: never;
     headers: {
-        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, and more may be added. */
+        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, and more may be added. */
         "Belfry-Warning": string;
         /** @description The API key's remaining allowance on this node. Present if rate limiting is configured and the request was counted or exceeded the limit. */
         RateLimit: string;
@@ -13327,6 +13333,7 @@ export interface operations {
             /** @description The new preferences. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13856,6 +13863,7 @@ export interface operations {
             /** @description The recipient was updated. */
             200: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
@@ -13869,6 +13877,7 @@ export interface operations {
             /** @description The recipient was created. */
             201: {
                 headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
                     /** @description `true` for a repeat. */
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];

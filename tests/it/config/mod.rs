@@ -183,8 +183,9 @@ fn defaults_file_lists_exactly_the_known_keys() {
             // The remaining key is in a second example, because `allow` and `outbox` are mutually exclusive.
             "environments.staging" => documented_keys.extend(keys_at(&tree, "environments.preview")),
             // These keys are documented for one class only.
-            _ if known_keys.contains("quiet_hours") => documented_keys
-                .extend(["quiet_hours", "digest_window", "digest_max_items", "escalation", "track"].map(str::to_owned)),
+            _ if known_keys.contains("quiet_hours") => documented_keys.extend(
+                "quiet_hours digest_window digest_max_items escalation track sensitive".split(' ').map(str::to_owned),
+            ),
             _ => {}
         }
         assert_eq!(documented_keys, known_keys, "{path}");

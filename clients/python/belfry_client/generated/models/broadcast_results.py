@@ -18,7 +18,9 @@ class BroadcastResults:
     Attributes:
         group (str): The `group` by which a search finds these notifications.
         has_more (bool):
-        missed (int): Failed, expired, bounced, or not sent because of a blocked address or a cap.
+        missed (int): Failed, expired, bounced, or not sent because of a blocked address or a cap. Once the broadcast is
+            done, the
+            first page also counts the rows of its file that could not be read.
         not_wanted (int): Cancelled or replaced, or the recipient has opted out.
         sent (int): A provider or the inbox took it, and no bounce is known.
         unknown (int): It may have arrived.

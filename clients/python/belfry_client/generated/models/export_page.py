@@ -38,6 +38,9 @@ class ExportPage:
         block (RecipientBlock | Unset): Whether a recipient is blocked. The other fields are present only if they are.
         destinations (list[Destination] | Unset): On the first page, if there are any. Their URLs are credentials, and
             stay masked.
+        guests (list[StoredRecipient] | Unset): On the first page, the guests that are stored under the person's email
+            addresses. Their notifications are
+            included.
         next_cursor (str | Unset): Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty
             and still be followed by
             more.
@@ -69,6 +72,7 @@ class ExportPage:
     step_data: list[ExportedWorkflowStepData] | Unset = UNSET
     replies: list[ExportedReply] | Unset = UNSET
     block: RecipientBlock | Unset = UNSET
+    guests: list[StoredRecipient] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -99,6 +103,13 @@ class ExportPage:
             for destinations_item_data in self.destinations:
                 destinations_item = destinations_item_data.to_dict()
                 destinations.append(destinations_item)
+
+        guests: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.guests, Unset):
+            guests = []
+            for guests_item_data in self.guests:
+                guests_item = guests_item_data.to_dict()
+                guests.append(guests_item)
 
         next_cursor = self.next_cursor
 
@@ -159,6 +170,8 @@ class ExportPage:
             field_dict["block"] = block
         if destinations is not UNSET:
             field_dict["destinations"] = destinations
+        if guests is not UNSET:
+            field_dict["guests"] = guests
         if next_cursor is not UNSET:
             field_dict["next_cursor"] = next_cursor
         if preferences is not UNSET:
@@ -233,6 +246,15 @@ class ExportPage:
 
                 destinations.append(destinations_item)
 
+        _guests = d.pop("guests", UNSET)
+        guests: list[StoredRecipient] | Unset = UNSET
+        if _guests is not UNSET:
+            guests = []
+            for guests_item_data in _guests:
+                guests_item = StoredRecipient.from_dict(guests_item_data)
+
+                guests.append(guests_item)
+
         next_cursor = d.pop("next_cursor", UNSET)
 
         _preferences = d.pop("preferences", UNSET)
@@ -301,6 +323,7 @@ class ExportPage:
             suppressions=suppressions,
             block=block,
             destinations=destinations,
+            guests=guests,
             next_cursor=next_cursor,
             preferences=preferences,
             recipient=recipient,

@@ -32,9 +32,9 @@ class Trigger:
         runs_without_address (int): The number of runs whose recipient had no address for one of the `send` steps.
         skipped (SkippedRecipients): Who got no run, and why. A person is counted once for each topic or list through
             which they were reached.
-        state (str): `fanning_out` while runs are being created, `running` while a run can still send or be redriven,
-            `done`, or
-            `cancelled`.
+        state (str): `fanning_out` while runs are being created, `running` while a run can still send, `failed` while
+            only a redrive
+            can, `done`, or `cancelled`.
         topics (list[str]):
         version (str):
         workflow (str): The workflow's name, or `@topic` for a topic notification.
