@@ -149,9 +149,10 @@ fn a_receipt_without_an_address_is_missed_and_can_be_sent_again_to_the_next_one(
         });
         let delivery = server.wait_until_terminal(&id)["deliveries"][0].take();
         assert!(delivery["reason"].as_str().unwrap().contains("the address was removed"), "{delivery}");
-        let metrics = server.metrics();
         let is_miss = |line: &str| line.starts_with("belfry_required_missed_total") && line.contains("no_address");
-        assert!(metrics.lines().any(|line| is_miss(line) && line.ends_with(" 1")), "{metrics}");
+        wait_until("the miss is counted", Duration::from_secs(40), || {
+            server.metrics().lines().any(|line| is_miss(line) && line.ends_with(" 1")).then_some(())
+        });
 
         set_email(server, NEW);
         let path = format!("/v1/deliveries/{}/send-again", delivery["id"].as_str().unwrap());

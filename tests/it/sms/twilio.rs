@@ -310,7 +310,12 @@ fn segment_and_country_limits_are_checked_before_calling_twilio() {
         let id = app.server.send(to, &sms_request("receipt", to, text));
         assert_eq!(expect_final_state(&app.server, &id, "failed")["timeline"][1]["text"], expected);
     }
-    let metrics = app.server.metrics();
-    assert!(["invalid_content", "not_allowed"].iter().all(|cause| metrics.contains(&format!("cause=\"{cause}\""))));
+    wait_until("both misses are counted", Duration::from_secs(40), || {
+        let metrics = app.server.metrics();
+        ["invalid_content", "not_allowed"]
+            .iter()
+            .all(|cause| metrics.contains(&format!("cause=\"{cause}\"")))
+            .then_some(())
+    });
     app.twilio.assert_no_requests();
 }

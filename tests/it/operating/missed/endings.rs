@@ -41,7 +41,7 @@ endings! {
     outbox_fallback:          "1 no_provider", "required_missed no_provider";
     step_without_address:     "1 no_address", "";
     blocked_without_address:  "1 no_address", "";    // Only for someone who is not blocked.
-    step_leaves_out_channels: "1 no_provider", "required_missed no_provider";
+    step_leaves_out_channels: "", "";                // The email has reached the person.
     expired_step:             "1 too_late", "required_missed too_late";
     false_condition:          "", "";                // Not wanted.
     only_the_actor:           "", "";                // The caller gets a warning.

@@ -221,7 +221,9 @@ pub(super) fn higher_sequence() -> Installation {
 pub(super) fn failed_run() -> Installation {
     let site = Installation::new("");
     site.define("receipt", &[with(send_step(&["email"]), json!({"if": "recipient.attributes.orders + 1 > 2"}))]);
-    site.wait_for(&(site.trigger(json!({})) + "/runs"), "/data/0/steps/0/outcome", "failed");
+    let trigger = site.trigger(json!({}));
+    site.wait_for(&format!("{trigger}/runs"), "/data/0/steps/0/outcome", "failed");
+    site.wait_for(&trigger, "/state", "failed");
     site
 }
 
@@ -292,7 +294,7 @@ pub(super) fn blocked_without_address() -> Installation {
 pub(super) fn step_leaves_out_channels() -> Installation {
     let site = Installation::new(&format!("{REAL_EMAIL}[outbox]\nfallback = false"));
     site.server.put("/v1/recipients/ann", &json!({"email": ANN, "phone": "+12025550199"}));
-    // SMS has no provider. That Ann has no device is no miss.
+    // SMS has no provider, and Ann has no device.
     site.define("receipt", &[send_step(&["email", "sms", "push"])]);
     site.wait_for(&(site.trigger(json!({})) + "/runs"), "/data/0/steps/0/outcome", "accepted");
     site

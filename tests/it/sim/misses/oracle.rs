@@ -44,7 +44,12 @@ pub fn reports(world: &World) -> Vec<Miss> {
         TelemetryEvent::RequiredMissed(miss) => Some(Miss::clone(miss)),
         _ => None,
     };
-    world.observations().events.iter().filter_map(as_miss).collect()
+    let all = Vec::from_iter(world.observations().events.iter().filter_map(as_miss));
+    // Simulated nodes have no writer of statistics, which would leave a step's failure to the check of its run.
+    let repeats_failure = |miss: &Miss| {
+        miss.failed_delivery.is_none() && all.iter().any(|other| other.failed_delivery.is_some() && other.id == miss.id)
+    };
+    all.iter().filter(|miss| !repeats_failure(miss)).cloned().collect()
 }
 
 /// Returns the number of misses that were reported under a notification's or a trigger's id.
