@@ -99,5 +99,9 @@ pub fn assert_same_as_released(releases: &[Fixture], database: &Path) {
     added_names.remove("inputs.body.source.template.rules");
     // Every release that has cells reads this list, although its own scenario left it empty.
     added_names.remove("inputs.body.source.template.cells.shared[]");
+    // These keys of a map, which every release reads, say when an address was added.
+    added_names.retain(|name| !name.starts_with("profiles.body.written_at.+"));
+    // Written only in store format 0.8, which older nodes refuse.
+    added_names.remove("devices.body.added_at");
     assert!(added_names.is_empty(), "omit these when they are unused, or older nodes must wait: {added_names:#?}");
 }

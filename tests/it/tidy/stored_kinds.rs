@@ -39,8 +39,8 @@ const KINDS: &[(Backup, &str, &str)] = &[
     ),
     (Mirrored, "Collapse versions", "groups grouped"),
     (Logged, "Deletions of recipients and addresses, and the order of STOP and START", "Removals Alias NewestReply"),
-    (NotCopied, "Notifications", "FixedBadge SharedMessage UsedReceiptToken n z"),
-    (NotCopied, "Broadcasts", "SendTimes StoredFingerprint StoredNotes bro brs brw walks"),
+    (NotCopied, "Notifications", "FixedBadge SharedMessage UsedReceiptToken AppliedEvent n z"),
+    (NotCopied, "Broadcasts", "BadRows SendTimes StoredFingerprint StoredNotes bro brs brw walks"),
     (NotCopied, "Login codes", "LoginCodeState"),
     (
         NotCopied,
@@ -64,13 +64,13 @@ const KINDS: &[(Backup, &str, &str)] = &[
         NotCopied,
         "Statistics, the outbox and the list of dead tokens",
         "CounterBucket Bucket LegacyBucket LastFailure SenderRefusals DrillRun PreviewChunk said dead out \
-         outboxbody outboxall outboxof: outboxowner outboxto",
+         Reporter outboxbody outboxall outboxof: outboxowner outboxto",
     ),
     (
         NotCopied,
         "The progress of erasures and of background work",
         "ErasureState ErasedAt Heartbeat AddressesIndexed HistoryUsage HistoryMark StoredFact WaitingWork \
-         LastLoss Checkpoint OutageStart SentNote LostTrigger MissedAt",
+         LastLoss Checkpoint OutageStart SentNote LostTrigger MissedAt ErasedDelivery",
     ),
 ];
 
