@@ -81,6 +81,10 @@ pub struct Oracle {
 }
 
 impl Profile {
+    pub const fn is_stored(&self) -> bool {
+        self.has_profile || self.addresses[Channel::Push as usize].is_some()
+    }
+
     /// The opt-outs and the block stay with the id.
     pub const fn remove(&mut self) {
         self.addresses = [None; 3];

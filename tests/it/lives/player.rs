@@ -232,8 +232,9 @@ impl Player {
     fn erase(&mut self, world: &World, facts: &mut Facts, person: Person, named_email: Option<usize>) {
         let addresses = Vec::from_iter(named_email.map(|email| self.email(email)));
         let request = json!({"recipient": self.id(person), "addresses": addresses});
+        let key = format!("{}-{}", self.number, self.oracle.history.len());
         wait_until("the erasure ends", TIMEOUT, || {
-            (world.server.post("/v1/erasures", "-", &request)["done"] == true).then_some(())
+            (world.server.post("/v1/erasures", &key, &request)["done"] == true).then_some(())
         });
         let own_emails = [facts.address(person, Channel::Email), named_email];
         facts.people[person as usize].remove();
@@ -241,9 +242,18 @@ impl Player {
             own_emails.contains(&Some(email))
                 && facts.people.iter().all(|other| other.addresses[Channel::Email as usize] != Some(email))
         };
+        let history = &self.oracle.history;
+        let is_at_named_email = |message: &Message| {
+            let Addressee::Person(addressee) = message.to else { return false };
+            let at_request = history[message.requested_at].address(addressee, Channel::Email);
+            let email = message.copies.first().copied().or(at_request);
+            message.channel == Channel::Email && email.is_some() && email == named_email
+        };
         for message in &mut self.oracle.messages {
             message.is_erased |= match message.to {
-                Addressee::Person(addressee) => addressee == person,
+                Addressee::Person(addressee) => {
+                    addressee == person || is_at_named_email(message) && !facts.of(addressee).is_stored()
+                }
                 Addressee::Guest { email, .. } => is_only_theirs(email),
             };
         }

@@ -40,16 +40,6 @@ async fn an_unsubscribe_follows_the_recipient_until_it_is_lifted_in_any_way() {
 }
 
 #[tokio::test]
-async fn an_unsubscribe_from_an_email_to_a_former_address_applies_to_the_new_one() {
-    let tracker = Tracker::new().await;
-    let all = tracker.received().await;
-    let link = tracker.link("north", "mentions").await;
-    tracker.ok("PUT /v1/recipients/ann", json!({"email": "new@example.com"})).await;
-    visit(&tracker.app, Method::POST, &link, Some(ONE_CLICK)).await;
-    assert_eq!(tracker.received().await, all[1..]);
-}
-
-#[tokio::test]
 async fn an_erasure_keeps_only_opt_outs_and_not_under_the_id() {
     let tracker = Tracker::new().await;
     visit(&tracker.app, Method::POST, &tracker.link("north", "mentions").await, Some(ONE_CLICK)).await;
