@@ -55,6 +55,7 @@ mod warnings;
 mod ways_and_rules;
 mod webhooks;
 mod whatsapp;
+mod whole_person;
 
 // Many of these tests run the server in-process, so use the same allocator as the server binary.
 #[global_allocator]

@@ -2,6 +2,7 @@
 
 mod history;
 mod http_api;
+mod late;
 mod mailbox;
 mod ordering;
 mod parsing;
@@ -78,7 +79,7 @@ impl ReceiptRequest {
 
 /// Returns the email's tracking mark, by which a receipt finds its delivery.
 fn mark_header(email: &ReceivedEmail) -> String {
-    email.header("X-Belfry-Mark").unwrap()
+    email.header("X-Belfry-Mark").unwrap().split_whitespace().next().unwrap().to_owned()
 }
 
 fn new_runtime() -> Runtime {

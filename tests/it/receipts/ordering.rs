@@ -14,7 +14,7 @@ fn count_timeline_entries(delivery: &Value, kind: &str) -> usize {
     delivery["timeline"].as_array().unwrap().iter().filter(|entry| entry["what"] == kind).count()
 }
 
-fn lift_all_suppressions(fixture: &ReceiptFixture) {
+pub(super) fn lift_all_suppressions(fixture: &ReceiptFixture) {
     for entry in fixture.server.get("/v1/suppressions")["data"].as_array().unwrap() {
         let path = format!("/v1/suppressions/{}", entry["id"].as_str().unwrap());
         assert!(fixture.server.call("DELETE", &path, None, None).0 < 300);

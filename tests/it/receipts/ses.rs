@@ -52,6 +52,11 @@ fn post_expecting_sns_calls(
     fixture.server.runtime.block_on(post_task).unwrap()
 }
 
+fn echoed_tags(header: &str) -> Value {
+    let tags = header.split(',').map(|tag| tag.trim().split_once('=').unwrap());
+    Value::from_iter(tags.map(|(name, value)| (name, json!([value]))))
+}
+
 #[test]
 fn events_must_come_from_the_configured_topic_with_a_certificate_from_its_sns_host() {
     let (fixture, sns) = start_with_mock_sns();
@@ -71,7 +76,7 @@ fn events_must_come_from_the_configured_topic_with_a_certificate_from_its_sns_ho
         let tags = email.header("X-SES-MESSAGE-TAGS").unwrap();
         let echoed_fields = match event_fields["eventType"] {
             Value::Null => json!({"headers": [{"name": "X-Belfry-Mark", "value": super::mark_header(email)}]}),
-            _ => json!({"tags": {"belfry": [tags.strip_prefix("campaign=spring, belfry=").unwrap()]}}),
+            _ => json!({"tags": echoed_tags(tags.strip_prefix("campaign=spring, ").unwrap())}),
         };
         merge_objects(
             event_fields,

@@ -16,6 +16,7 @@ use super::failures::back_up;
 use super::{Installation, TIMEOUT, email_to, id_of, record_exists, with_field};
 use crate::maintenance::{in_an_hour, run_cli};
 use crate::server::LiveServer;
+use crate::whole_person::stored::{LINKS, assert_choices_hold, store_choices};
 
 impl Installation {
     pub(super) fn history_config(&self) -> String {
@@ -170,6 +171,26 @@ fn changes_since_a_sqlite_backup_are_replayed() {
             move |_: &Installation| fs::write(&path, &backup).unwrap()
         },
     );
+}
+
+#[test]
+fn whose_an_opt_out_is_and_what_outlasts_a_profile_are_replayed_and_mirrored() {
+    for has_backup in [true, false] {
+        let mut app = Installation::start();
+        app.server.restart(&(app.encrypted_config() + LINKS));
+        let restore = back_up(&app.redis);
+        store_choices(&app.server);
+        wait_until_copied(&app);
+        app.wait_until_mirrored();
+        app.server.stop();
+        if has_backup {
+            restore(&app.redis);
+        } else {
+            app.redis.query::<()>(&["FLUSHALL"]);
+        }
+        app.server.restart_after_restore(&(app.encrypted_config() + LINKS));
+        assert_choices_hold(&app.server);
+    }
 }
 
 #[test]

@@ -1,0 +1,44 @@
+//! Guests who share an email address.
+
+use serde_json::{Value, json};
+
+use super::{define, erase, expect_notes, go, trigger};
+use crate::server::on_both_stores;
+
+pub(super) const AGENT: &str = "belfry:guest:agent@example.com";
+
+pub(super) fn guest(name: Option<&str>, phone: Option<&str>) -> Value {
+    let fields = [("email", Some("agent@example.com")), ("name", name), ("phone", phone)];
+    Value::from_iter(fields.into_iter().filter_map(|(field, value)| Some((field, value?))))
+}
+
+#[test]
+fn the_stored_guest_fills_in_only_for_the_same_name_or_none() {
+    on_both_stores("", |server| {
+        define(server, "receipt", &["sms"]);
+        let triggers = [
+            ("a", guest(Some("Gus"), Some("+46701740601"))),
+            ("b", guest(Some("Gil"), None)),
+            ("c", guest(Some("Gwen"), Some("+46701740602"))),
+            ("d", guest(Some("Gwen"), None)),
+            ("e", guest(None, None)),
+        ];
+        let paths = triggers.map(|(tag, guest)| trigger(server, tag, &[guest]));
+        go(server, AGENT);
+        let expected = ["+46701740601 a Gus", "+46701740602 c Gwen", "+46701740602 d Gwen", "+46701740602 e Gwen"];
+        expect_notes(server, &paths, &expected);
+    });
+}
+
+#[test]
+fn an_erased_number_leaves_the_trigger_that_named_it() {
+    on_both_stores("", |server| {
+        define(server, "receipt", &["sms", "email"]);
+        let paths = [("Gus", "+46701740601"), ("Gwen", "+46701740602")]
+            .map(|(name, phone)| trigger(server, name, &[guest(Some(name), Some(phone))]));
+        erase(server, &json!({"addresses": ["+46701740601"]}));
+        go(server, AGENT);
+        let expected = ["+46701740602 Gwen Gwen", "agent@example.com Gus Gus", "agent@example.com Gwen Gwen"];
+        expect_notes(server, &paths, &expected);
+    });
+}
