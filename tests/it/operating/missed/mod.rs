@@ -4,6 +4,7 @@ mod agreement;
 mod endings;
 mod events;
 mod fallbacks;
+mod people;
 mod rates;
 mod reach;
 mod scenarios;
