@@ -401,7 +401,7 @@ async fn recipient_ids_with_symbols_survive_an_upload() {
 }
 
 /// Sends the file, and returns the broadcast and its notifications in the order of their references.
-async fn run_broadcast(app: &TestApp, path: &str, file: &str) -> (Value, Vec<Value>) {
+pub(super) async fn run_broadcast(app: &TestApp, path: &str, file: &str) -> (Value, Vec<Value>) {
     assert_eq!(upload(app, path, CSV, file).await.status, 200);
     broadcast_action(app, path, "start").await;
     let tasks = Arc::default();
@@ -471,6 +471,43 @@ async fn a_broadcast_that_would_begin_after_its_classs_expiry_waits_for_a_resume
     assert_eq!(paused["progress"]["walked"], 0);
     broadcast_action(&app, &paths[0], "resume").await;
     assert_eq!(wait_for_state(&app, &paths[0], "done").await["progress"]["accepted"], 3);
+}
+
+#[tokio::test]
+async fn a_half_sent_broadcast_that_has_stood_still_for_its_classs_expiry_waits_for_a_resume() {
+    for (hours, expected) in [(20, "done"), (72, "paused")] {
+        let app = TestApp::new().await;
+        let mut request = broadcast_request();
+        request["rate"] = json!({"rows": 1, "per": "1h"});
+        let path = create_broadcast(&app, "k", &request).await;
+        upload(&app, &path, CSV, &audience_csv(2)).await;
+        broadcast_action(&app, &path, "start").await;
+        let tasks = Arc::default();
+        let fan_out = start_fan_out(&app, &tasks);
+        while get_broadcast(&app, &path).await["progress"]["walked"] != 1 {}
+        fan_out.stop();
+        tasks.shutdown().await;
+
+        app.clock.advance(hours * Duration::from_secs(3_600));
+        let tasks = Arc::default();
+        let _fan_out = start_fan_out(&app, &tasks);
+        let broadcast = wait_for_state(&app, &path, expected).await;
+        if expected == "paused" {
+            assert_eq!(json!([broadcast["why"], broadcast["progress"]["walked"]]), json!(["late", 1]));
+            broadcast_action(&app, &path, "resume").await;
+            wait_for_state(&app, &path, "done").await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn results_count_unreadable_rows_as_missed() {
+    let app = TestApp::new().await;
+    for bad_count in [2, 150] {
+        let path = create_broadcast(&app, &bad_count.to_string(), &broadcast_request()).await;
+        run_broadcast(&app, &path, &format!("email\nann@example.com\n{}", "nobody\n".repeat(bad_count))).await;
+        assert_eq!(get_broadcast(&app, &format!("{path}/results")).await["missed"], bad_count);
+    }
 }
 
 #[tokio::test]

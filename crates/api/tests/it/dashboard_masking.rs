@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 
 use belfry_admin::users::Role;
 use belfry_api::routes::Route;
+use belfry_domain::address_change::{AddressChange, NewAddress};
+use belfry_domain::{DeliveryEvent, Lane, Priority};
 use belfry_workflows::worker::run_until_idle;
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use crate::broadcasts::{create_broadcast, run_broadcast};
 use crate::test_app::{TestApp, accepted_outcome, provider_call_event, refused_outcome};
 use crate::test_dashboard::{User, dashboard_app};
 use crate::workflow_authoring::{Author, note_after};
@@ -28,6 +31,7 @@ async fn store_marked_records(app: &TestApp) -> Vec<String> {
     author.publish_note("Hello").await;
 
     let mut ids = Vec::from(["note", "w", "24h", "outbox", "email"].map(String::from));
+    ids.push(broadcast_whose_row_has_followed(app).await);
     let direct = json!({"class": "receipt", "to": {"recipient": "u1"}, "channels": ["email"],
         "content": {"subject": SUBJECT, "text": NAME}});
     for (key, outcome) in [("sent", accepted_outcome as fn() -> _), ("failed", refused_outcome)] {
@@ -62,6 +66,23 @@ async fn store_marked_records(app: &TestApp) -> Vec<String> {
     let link = operator.post("/admin/api/recipient", json!({"recipient": "u1"})).await["link"].take();
     ids.extend(link.as_str().map(String::from));
     ids
+}
+
+/// Returns the id of a finished broadcast, whose message has followed its recipient to the marked address.
+async fn broadcast_whose_row_has_followed(app: &TestApp) -> String {
+    let notification = json!({"class": "receipt", "channels": ["email"], "template": "welcome"});
+    let path = create_broadcast(app, "followed", &json!({"name": "bills", "notification": notification})).await;
+    let (broadcast, _) = run_broadcast(app, &path, "email\nold@example.com\n").await;
+    let change = AddressChange {
+        new_address: NewAddress { address: Some(ADDRESS.into()), link_token: None },
+        address_hash: "ab".into(),
+        address_mask: "m…@example.com".into(),
+        content_hash: "cd".into(),
+        lane: Lane::new("elsewhere", Priority::Normal),
+        keeps_former_address: true,
+    };
+    app.claim_and_settle(|_| DeliveryEvent::AddressChanged(Box::new(change.clone()))).await;
+    id_of(&broadcast)
 }
 
 fn id_of(record: &Value) -> String {

@@ -2,6 +2,7 @@
 
 use belfry_admin::users::Role;
 use belfry_domain::Class;
+use belfry_domain::admission::AdmissionRules;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -30,6 +31,7 @@ async fn support_reveals_a_message_only_once_allowed_with_a_reason_and_never_a_c
     let mut options = TestAppOptions { dashboard: true, ..TestAppOptions::default() };
     let security = Class { name: "security".into(), ..options.policy.classes["receipt"].clone() };
     options.policy.classes.insert(security.name.clone(), security);
+    options.policy.rules.insert("security".into(), AdmissionRules { is_sensitive: true, ..<_>::default() });
     let app = TestApp::with_options(options).await;
     store_ann(&app).await;
     let admin = app.sign_in(Role::Admin).await;
@@ -51,6 +53,11 @@ async fn support_reveals_a_message_only_once_allowed_with_a_reason_and_never_a_c
     for class in ["code", "security"] {
         assert_eq!(support.post_status(&message_path(&app, class).await, json!({})).await, 403, "{class}");
     }
+    let reset = json!({"class": "receipt", "to": {"recipient": "ann"}, "template": "password_reset",
+        "data": {"reset_url": "https://example.com/reset", "valid_until": "noon"}});
+    let reset = app.send("reset", &reset).await;
+    let reset = reset.json()["deliveries"][0]["id"].as_str().map(str::to_owned).expect(&reset.text);
+    assert_eq!(support.post_status(&format!("/admin/api/messages/{reset}"), json!({})).await, 403);
     assert_eq!(app.sign_in(Role::Viewer).await.post_status(&receipt, json!({})).await, 403);
     let audit_log = app.audit_entries().await.join("\n");
     for entry in [format!("support|POST {receipt} in acme/live|a test"), format!("admin|POST {PATH} in acme/live")] {
@@ -74,5 +81,7 @@ async fn editing_profiles_has_a_switch_of_its_own() {
     }
     let saved = support.post("/admin/api/recipient/profile", edit).await;
     assert_eq!(saved["email"], "a…@example.com");
+    let pinning = json!({"recipient": "ann", "profile": {"email": "other@example.com", "sequence": 9_000_000_000_i64}});
+    assert_eq!(support.post_status("/admin/api/recipient/profile", pinning).await, 422);
     assert_eq!(support.post_status("/admin/api/import", json!({})).await, 403);
 }

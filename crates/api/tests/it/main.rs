@@ -32,6 +32,7 @@ mod dashboard_sign_in;
 mod dashboard_support_access;
 mod dashboard_team;
 mod delivery_actions;
+mod digest_outage;
 mod discoverability;
 mod email_content;
 mod engagement;

@@ -83,6 +83,20 @@ async fn no_schedule_brings_a_deleted_recipient_back() {
 }
 
 #[tokio::test]
+async fn a_schedules_profile_yields_to_a_later_write_whatever_its_sequence() {
+    let mut player = start().await;
+    player.step(r#"PUT recipients/ann {"email":"first@example.com","sequence":1}"#).await;
+    let trigger = json!({"to": {"recipients": [{"id": "ann", "email": "old@example.com", "sequence": 5}]}});
+    let schedule = json!({"cron": "* * * * *", "time_zone": "UTC", "workflow": "w", "trigger": trigger});
+    player.step(&format!("PUT schedules/s {schedule}")).await;
+    player.step(r#"PATCH recipients/ann {"email":"new@example.com"}"#).await;
+    player.app.clock.advance(Duration::from_secs(60));
+    run_due_schedules(&scheduler_deps(&player.app)).await.unwrap();
+    player.step("do run workflows").await;
+    assert_eq!(claim_up_to(&player.app, 1).await[0].delivery.address_mask, "n…@example.com");
+}
+
+#[tokio::test]
 async fn a_reused_id_inherits_only_opt_outs() {
     let mut player = Player::new().await;
     for line in [

@@ -16,11 +16,13 @@ use belfry_core::observe::flows::FlowStatuses;
 use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::OutcomeTally;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::renderer::MessageRenderer as _;
 use belfry_core::system::{SystemRng, SystemTasks};
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::ending::MissCause;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, DeliveryId, ReasonCode};
+use belfry_service::render::Templates;
 use belfry_store_contract::harness::{AllStores, START};
 use belfry_templates::TemplateCatalog;
 use belfry_test_support::clock::ShiftedClock;
@@ -31,6 +33,7 @@ use crate::test_app::{TestApp, TestAppOptions, TestRequest};
 
 struct TestNode {
     open_circuit_count: usize,
+    templates: Templates,
 }
 
 #[async_trait]
@@ -79,8 +82,7 @@ impl NodeServices for TestNode {
     }
 
     async fn render_message(&self, delivery: &Delivery, inputs: &str) -> Result<Option<RenderedContent>, StoreError> {
-        let inputs = serde_json::from_str(inputs).unwrap();
-        Ok(self.template_catalog().render(&inputs, delivery.channel, &delivery.slot).ok())
+        Ok(self.templates.render(delivery, inputs).await.ok().map(|rendered| rendered.message))
     }
 }
 
@@ -91,11 +93,13 @@ pub fn admin_node(
     name: &str,
     open_circuit_count: usize,
 ) -> Arc<Admin> {
+    let catalog = tokio::sync::watch::channel(Arc::new(TemplateCatalog::built_in().unwrap())).1;
+    let templates = Templates::new(catalog, store.clone(), store.clone());
     Admin::new(AdminDeps {
         node: name.into(),
         roles: "worker".into(),
         store: StoreInfo { location: "memory".into(), durability: "nothing".into(), is_shared: true },
-        node_services: Arc::new(TestNode { open_circuit_count }),
+        node_services: Arc::new(TestNode { open_circuit_count, templates }),
         deliveries: store.clone(),
         support: store.clone(),
         digests: store.clone(),

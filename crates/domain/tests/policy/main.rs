@@ -14,6 +14,7 @@ mod caps;
 mod circuit;
 mod deferral;
 mod diagram;
+mod endpoints;
 mod escalation;
 mod fixtures;
 // Included by path, so that testing this crate does not build the servers and mocks of `belfry-test-support`.
