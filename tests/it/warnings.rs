@@ -143,3 +143,39 @@ fn an_audience_that_cannot_pass_the_rate_limit_in_time_warns() {
         );
     }
 }
+
+#[test]
+fn a_block_is_named_in_warnings_and_costs_nobody_else_their_row() {
+    let server = start("");
+    server.put("/v1/recipients/bob", &json!({"email": "home@example.com"}));
+    server.put("/v1/recipients/bob/block", &json!({"reason": "The customer has died."}));
+    let mut notification = json!({"class": "receipt", "channels": ["email"], "template": "welcome"});
+    for (key, file, expected) in [
+        ("ids", "id,email\nbob,home@example.com\n", "address_of_blocked_recipient"),
+        ("recipients", "recipient,email\nbob,home@example.com\nwidow,home@example.com\n", ""),
+    ] {
+        let broadcast = server.post("/v1/broadcasts", key, &json!({"name": key, "notification": notification}));
+        let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
+        let upload = server.request("PUT", &format!("{path}/audience?duplicate_rows=skip"));
+        server.runtime.block_on(async { upload.header("content-type", "text/csv").body(file).send().await.unwrap() });
+        assert_eq!(server.get(&path)["rows"], file.lines().count() - 1);
+        assert_eq!(server.warning_codes("POST", &format!("{path}/preview"), &json!({})), expected);
+    }
+    notification["to"] = json!({"recipient": "bob"});
+    assert!(server.warnings("POST", "/v1/notifications", &notification)[0].contains("its recipient is blocked"));
+}
+
+#[test]
+fn a_preview_warns_of_a_channel_without_a_provider() {
+    let real_email = "[channels.email]\nproviders = ['main']\n\
+        [providers.main]\nkind = 'smtp'\nurl = 'smtp://127.0.0.1:1'\nfrom = 'shop@example.com'\n";
+    let server = start(real_email);
+    for (channel, expected) in [("sms", "channel_without_provider"), ("email", "")] {
+        let notification = json!({"class": "receipt", "channels": [channel], "template": "welcome"});
+        let broadcast = server.post("/v1/broadcasts", channel, &json!({"name": "n", "notification": notification}));
+        let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
+        server
+            .put(&format!("{path}/audience"), &json!([{"to": {"email": "ann@example.com", "phone": "+46701740601"}}]));
+        assert_eq!(server.warning_codes("POST", &format!("{path}/preview"), &json!({})), expected);
+    }
+}

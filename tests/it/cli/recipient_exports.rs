@@ -264,7 +264,7 @@ fn a_stock_export_imports_everybody_without_a_question() {
         assert!(output.contains("0 invalid"), "{path:?}: {output}");
     }
     assert_eq!(importer.suppressions(), ["c…@example.com hard_bounce", "d…@example.com complaint"]);
-    assert!(importer.import("email,id,blocked\neva@example.com,eva,yes", &[], 1).contains("not understood"));
+    assert!(importer.import("email,id,blocked\neva@example.com,eva,yes", &[], 3).contains("not understood"));
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn a_row_with_a_cell_too_many_keeps_its_opt_out() {
         bob,Bob,bob@example.com,false,true,\n\
         cat,Roe, Cat,cat@example.com,true,false\n\
         dan,Dan,dan@example.com,false,true,called on Monday";
-    assert!(importer.import(file, &[], 1).contains("4 invalid"));
+    assert!(importer.import(file, &[], 3).contains("4 invalid"));
     std::fs::write(importer.dir.path().join("list"), "name,email\nDoe, Eva,eva@example.com").unwrap();
     run(importer.dir.path(), &["suppressions", "import", "list", "--kind", "unsubscribe"], &[]);
     assert_eq!(importer.suppressions(), ["a", "b", "d", "e"].map(|first| format!("{first}…@example.com unsubscribe")));

@@ -1,6 +1,7 @@
 //! End-to-end tests of reconciliation, archiving, history and erasure, with running servers and the `belfry` binary.
 
 mod archive;
+mod ended_work;
 mod history;
 mod privacy;
 mod provider_logs;
