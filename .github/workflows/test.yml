@@ -29,6 +29,7 @@ jobs:
           - dashboard
           - events
           - languages
+          - lives
           - network
           - operations
           - partitions
