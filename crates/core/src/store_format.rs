@@ -23,9 +23,9 @@ pub const RAISE_NOTICE: &str = "`belfry serve` raises a store from before 0.7 to
 
 /// Tells the operator what is off while the store has the previous release's format.
 pub const PREVIOUS_FORMAT_NOTICE: &str = "has format 0.7, in which an unsubscribe follows everyone at its address, a \
-    complaint or bounce is dropped once its email's record has expired, and guests who share an email address overwrite \
-    each other. Once every node is upgraded and none has store.keep_rollback, run belfry store upgrade; see \
-    docs/upgrades.md#store-format";
+    complaint or bounce is dropped once its email's record has expired, and guests who share an email address \
+    overwrite each other. Once every node is upgraded and none has store.keep_rollback, run belfry store upgrade; \
+    see docs/upgrades.md#store-format";
 
 /// The longest wait for a raise that a write could do without, and the time before it is tried again.
 const OPTIONAL_RAISE_INTERVAL: Duration = Duration::from_secs(1);
