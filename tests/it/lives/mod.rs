@@ -50,6 +50,7 @@ fn play(store: Store, lives: &[Life]) -> Vec<Oracle> {
             settle(&mut world, &mut players, Some(phase));
         }
         world.stop_holding();
+        players.iter().for_each(|player| player.wait_until_delays_start(&world));
         world.pass_time(6 * MINUTE);
         settle(&mut world, &mut players, None);
         players.iter_mut().for_each(|player| player.check_codes(&world));

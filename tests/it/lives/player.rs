@@ -283,6 +283,10 @@ impl Player {
         }
     }
 
+    pub fn wait_until_delays_start(&self, world: &World) {
+        self.creations.iter().for_each(|(creation, _)| world.wait_until_started(creation));
+    }
+
     pub fn wait_for_creations(&mut self, world: &World, has_time_passed: bool) {
         for (creation, _) in self.creations.extract_if(.., |(_, waits)| has_time_passed || !*waits) {
             world.wait_for(&creation);

@@ -100,6 +100,16 @@ impl World {
         Creation::Done
     }
 
+    /// A delay counts from when the run reaches it, so the clock must not move before that.
+    pub fn wait_until_started(&self, creation: &Creation) {
+        let Creation::Trigger(id) = creation else { return };
+        wait_until(&format!("the runs of {id} start"), TIMEOUT, || {
+            let (status, trigger) = self.server.call_with_retries("GET", &format!("/v1/triggers/{id}"), None, None);
+            let is_running = trigger["runs"]["running"].as_u64().is_some_and(|count| count > 0);
+            (status == 404 || (trigger["state"] != "fanning_out" && !is_running)).then_some(())
+        });
+    }
+
     pub fn wait_for(&self, creation: &Creation) {
         let has_ended = |path: String, has_ended: &dyn Fn(&Value) -> bool| {
             wait_until(&format!("{path} ends"), TIMEOUT, || {
