@@ -1,8 +1,10 @@
 //! Guests who share an email address.
 
+use belfry_test_support::wait::wait_until;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{define, erase, expect_notes, go, trigger};
+use super::{TIMEOUT, define, erase, expect_notes, go, trigger};
 use crate::server::on_both_stores;
 
 pub(super) const AGENT: &str = "belfry:guest:agent@example.com";
@@ -27,6 +29,21 @@ fn the_stored_guest_fills_in_only_for_the_same_name_or_none() {
         go(server, AGENT);
         let expected = ["+46701740601 a Gus", "+46701740602 c Gwen", "+46701740602 d Gwen", "+46701740602 e Gwen"];
         expect_notes(server, &paths, &expected);
+    });
+}
+
+#[test]
+fn a_sensitive_step_takes_no_later_number_from_the_stored_guest() {
+    on_both_stores("", |server| {
+        define(server, "security", &["sms"]);
+        let first = trigger(server, "a", &[guest(Some("Gus"), None)]);
+        let created_at: Timestamp = server.get(&first)["created_at"].as_str().unwrap().parse().unwrap();
+        wait_until("the clock moves", TIMEOUT, || {
+            (Timestamp::now().as_millisecond() > created_at.as_millisecond()).then_some(())
+        });
+        let second = trigger(server, "b", &[guest(Some("Gus"), Some("+46701740602"))]);
+        go(server, AGENT);
+        expect_notes(server, &[first, second], &["+46701740602 b Gus"]);
     });
 }
 

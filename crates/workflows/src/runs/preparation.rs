@@ -47,18 +47,18 @@ impl SendPreparer<'_> {
     pub async fn prepare(&self, pending: &mut PendingSend) -> Option<Candidate> {
         let is_sensitive = self.policy.is_sensitive(&pending.send_step()?.1.class);
         let run = &mut pending.run;
+        let mut recipients = None;
+        if is_sensitive {
+            let triggered_at = run.sources().iter().map(|trigger| trigger.state.created_at).min()?;
+            let knows_device_ages = self.format.permits(ADDRESS_AGES_FEATURE, self.clock).await;
+            let (earlier, has_later_address) = self.recipients.as_of(run.recipient(), triggered_at, knows_device_ages);
+            run.step_denied_later_address = has_later_address.then_some(pending.step);
+            recipients = Some(earlier);
+        }
         if let Some(patch) = run.guest() {
-            let recipients = self.recipients.with_guest(run.recipient(), patch);
-            return self.prepare_for(pending, &recipients).await;
+            recipients = Some(recipients.as_ref().unwrap_or(&self.recipients).with_guest(run.recipient(), patch));
         }
-        if !is_sensitive {
-            return self.prepare_for(pending, &self.recipients).await;
-        }
-        let triggered_at = run.sources().iter().map(|trigger| trigger.state.created_at).min()?;
-        let knows_device_ages = self.format.permits(ADDRESS_AGES_FEATURE, self.clock).await;
-        let (recipients, has_later_address) = self.recipients.as_of(run.recipient(), triggered_at, knows_device_ages);
-        run.step_denied_later_address = has_later_address.then_some(pending.step);
-        self.prepare_for(pending, &recipients).await
+        self.prepare_for(pending, recipients.as_ref().unwrap_or(&self.recipients)).await
     }
 
     async fn prepare_for(&self, pending: &PendingSend, recipients: &StoredRecipients) -> Option<Candidate> {
