@@ -48,6 +48,21 @@ fn a_sensitive_step_takes_no_later_number_from_the_stored_guest() {
 }
 
 #[test]
+fn guests_with_different_numbers_share_no_batch() {
+    on_both_stores("", |server| {
+        let steps = json!([{"name": "gather", "batch": {"window": "1h", "max_items": 2}},
+            {"name": "tell", "send": {"template": "digest", "channels": ["sms"]}}]);
+        server.put("/v1/workflows/w", &json!({"class": "receipt", "steps": steps}));
+        for (key, phone) in ["+46701740601", "+46701740602"].repeat(2).into_iter().enumerate() {
+            let request = json!({"to": {"recipients": [guest(None, Some(phone))]}, "data": {"title": phone}});
+            server.post("/v1/workflows/w/trigger", &key.to_string(), &request);
+        }
+        let expected = ["+46701740601 +46701740601 and 1 more.", "+46701740602 +46701740602 and 1 more."];
+        expect_notes(server, &[], &expected);
+    });
+}
+
+#[test]
 fn an_erased_number_leaves_the_trigger_that_named_it() {
     on_both_stores("", |server| {
         define(server, "receipt", &["sms", "email"]);

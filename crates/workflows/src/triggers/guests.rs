@@ -38,7 +38,7 @@ impl Guest {
 }
 
 impl ActiveRun {
-    /// The items of a batch have guests of the same name.
+    /// The items of a batch have guests with the same name and phone number.
     pub fn guest(&self) -> Option<&ProfilePatch> {
         self.trigger.content.guests.get(self.recipient()).map(|guest| &guest.patch)
     }
@@ -46,8 +46,13 @@ impl ActiveRun {
     /// Identifies what runs must have in common to share a batch.
     pub fn batch_identity(&self) -> Option<String> {
         let of_trigger = self.trigger.content.batch_identity();
-        let Some(name) = self.guest().and_then(ProfilePatch::name) else { return of_trigger };
-        Some(json!([of_trigger, derive_key(KeyKind::Trigger, &[name.as_bytes()])]).to_string())
+        let name = self.guest().and_then(ProfilePatch::name);
+        let details = [name.as_deref(), self.guest().and_then(ProfilePatch::phone)];
+        if details == [None, None] {
+            return of_trigger;
+        }
+        let parts = details.map(|text| text.unwrap_or_default().as_bytes());
+        Some(json!([of_trigger, derive_key(KeyKind::Trigger, &parts)]).to_string())
     }
 }
 
