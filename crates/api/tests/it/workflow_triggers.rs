@@ -396,6 +396,21 @@ async fn a_trigger_that_leaves_out_everyone_gets_a_warning() {
 }
 
 #[tokio::test]
+async fn two_guests_at_one_address_get_a_warning() {
+    let app = delayed_mail_app().await;
+    let mum = json!({"email": "family@example.com", "name": "Mum", "phone": "+46701740601"});
+    for (key, other, expected) in [
+        ("name", json!({"email": "family@example.com", "name": "Dad"}), Some("guests_share_email")),
+        ("phone", json!({"email": "family@example.com", "phone": "+46701740602"}), Some("guests_share_email")),
+        ("same", json!({"email": "family@example.com", "name": "Mum"}), None),
+        ("apart", json!({"email": "dad@example.com", "name": "Dad"}), None),
+    ] {
+        let body = json!({"to": {"recipients": [mum, other]}, "data": {"order": 42}});
+        assert_eq!(warning_code(&post_with_key(&app, TRIGGER_PATH, key, &body).await), expected, "{key}");
+    }
+}
+
+#[tokio::test]
 async fn a_date_that_would_send_at_midnight_gets_a_warning() {
     for (mut delay, due, expected) in [
         (json!({"before": "1d"}), "2026-03-30", Some("date_without_local_time")),

@@ -40,7 +40,9 @@ use super::lost_triggers::continue_lost_trigger;
 use super::people::{TriggerPeople, explain_nameless_actor};
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
 use super::request::TriggerRequest;
-use super::warnings::{warn_if_nobody_is_left, warn_if_sent_at_midnight, warn_of_other_workspace};
+use super::warnings::{
+    warn_if_guests_share_an_email, warn_if_nobody_is_left, warn_if_sent_at_midnight, warn_of_other_workspace,
+};
 use crate::WORK_LEASE;
 use crate::definitions::{Definitions, resolve_categories};
 use crate::lists::List;
@@ -287,6 +289,7 @@ impl Triggers {
         self.people.identify_guests(&owner, &mut request, &workflow).await?;
         let mut warnings = Warnings::default();
         warn_if_nobody_is_left(&mut warnings, &request.audience);
+        warn_if_guests_share_an_email(&mut warnings, &request.people);
         let copies = match self.plan_copies(&owner, &request, &workflow) {
             Ok(copies) => copies,
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
