@@ -378,7 +378,7 @@ impl AppComponents {
     }
 }
 
-pub(super) async fn open_vault(config: &Config, stores: &Stores) -> Result<Arc<Vault>, StoreError> {
+pub async fn open_vault(config: &Config, stores: &Stores) -> Result<Arc<Vault>, StoreError> {
     let installation_secret = stores.installation.get_or_init_secret(generate_secret()).await?;
     Ok(Vault::new(stores.documents.clone(), stores.clock.clone(), config.encryption.keys(), &installation_secret))
 }

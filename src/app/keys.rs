@@ -51,5 +51,8 @@ fn operator_key(hash: String) -> ApiKey {
         is_operator: true,
         created_at: belfry_domain::UnixMs(0),
         revoked_at: None,
+        only: None,
+        expires_at: None,
+        retires_at: None,
     }
 }

@@ -69,6 +69,7 @@ use belfry_templates::stored::StoredTemplates;
 use belfry_workflows::WorkflowService;
 use belfry_workflows::definitions::Definitions;
 use components::AppComponents;
+pub use components::open_vault;
 use file_limit::SocketBudget;
 use fingerprint::fingerprint;
 use frontend::{Frontend, StartupMonitor};

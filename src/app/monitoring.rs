@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use belfry_admin::alerts::{AlertChannel, AlertDestination, AlertPlan, AlertStores, Alerts};
+use belfry_admin::key_expiry::KeyExpiries;
 use belfry_core::message::Address;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::clock::{Clock, Rng};
@@ -62,6 +63,7 @@ impl Monitoring {
         self.alerts.store.get_or_init(|| AlertStores {
             deliveries: components.stores.deliveries.clone(),
             vault: components.vault.clone(),
+            key_expiries: KeyExpiries::new(components.stores.api_keys.clone(), components.clock.clone()),
             is_shared: config.store.kind == StoreKind::Redis && !components.stores.is_in_memory(),
             is_paused: Box::new(move |lane| {
                 pauses

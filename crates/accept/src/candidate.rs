@@ -40,6 +40,17 @@ impl Candidate {
         Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan: planned, warnings: Warnings::default() }
     }
 
+    /// Builds a candidate that is refused even if it is a duplicate.
+    pub(super) fn refused(
+        id: NotificationId,
+        entry_point: EntryPoint,
+        fingerprint: Fingerprint,
+        problem: FieldProblem,
+    ) -> Self {
+        let plan = Err(Refusal { too_old: false, transient: false, errors: vec![problem] });
+        Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan, warnings: Warnings::default() }
+    }
+
     /// Also treats a stored intent with this fingerprint as the same request.
     pub fn with_legacy_fingerprint(self, legacy_fingerprint: Option<Fingerprint>) -> Self {
         Self { legacy_fingerprint, ..self }

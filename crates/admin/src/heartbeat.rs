@@ -187,11 +187,17 @@ impl Admin {
             )
             .await
             .ok();
+            self.save_activity().await;
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
             }
             context.sleep(HEARTBEAT_INTERVAL).await;
         }
+    }
+
+    /// Stores what this node has noted about its API keys. What fails is tried again with the next heartbeat.
+    pub async fn save_activity(&self) {
+        with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.save_key_uses()).await.ok();
     }
 
     fn build_heartbeat(&self, started_at: UnixMs) -> Heartbeat {
@@ -365,6 +371,7 @@ impl Admin {
 
     /// Removes this node's heartbeat; call after the last heartbeat. If the removal fails, the node is shown as silent.
     pub async fn deregister(&self) {
+        self.save_activity().await;
         if self.deps.store.is_shared {
             with_store_timeout(
                 &*self.deps.clock,

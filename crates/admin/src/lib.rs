@@ -9,6 +9,8 @@ pub mod drill;
 pub mod heartbeat;
 pub mod history;
 pub mod invitations;
+pub mod key_expiry;
+pub mod key_use;
 mod latest_calls;
 pub mod login;
 pub mod logs;
@@ -123,6 +125,7 @@ pub struct Admin {
     content_views: Mutex<content::AuditedViews>,
     user_cache: Mutex<users::UserCache>,
     denials: Mutex<logs::DenialCounts>,
+    key_uses: Mutex<key_use::KeyUses>,
     heartbeat_state: Mutex<heartbeat::HeartbeatState>,
     outcome_writer: tokio::sync::Mutex<outcomes::OutcomeWriter>,
     overview: tokio::sync::Mutex<overview::Overview>,
@@ -140,6 +143,7 @@ impl Admin {
             content_views: Mutex::default(),
             user_cache: Mutex::default(),
             denials: Mutex::default(),
+            key_uses: Mutex::default(),
             heartbeat_state: Mutex::default(),
             overview: Default::default(),
         })

@@ -1,8 +1,9 @@
 //! The API key format: `blf_<environment>_<48 hex digits><8 hex digits of checksum>`. The prefix lets secret scanners
 //! find leaked keys. The checksum lets a mistyped key be rejected without a store lookup.
 
-use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
+use belfry_core::ports::api_keys::{ApiKey, KeyLimits, KeyPermission};
 use belfry_domain::{UnixMs, hex, sha256};
+use belfry_request::fields::FieldProblem;
 
 /// Messages in this environment are really sent, unless configured otherwise.
 pub const LIVE_ENVIRONMENT: &str = "live";
@@ -70,11 +71,42 @@ pub struct NewKey {
     pub name: Option<String>,
     pub tenant: String,
     pub environment: String,
-    pub namespace: String,
+    /// `None` gives the key a namespace of its own.
+    pub namespace: Option<String>,
     pub permissions: Vec<KeyPermission>,
+    pub only: Option<KeyLimits>,
+    pub expires_at: Option<UnixMs>,
 }
 
 impl NewKey {
+    /// Returns a key with the rights and the namespace of `key`. Without `expires_at`, it has its lifetime too.
+    #[must_use]
+    pub fn successor_of(key: &ApiKey, expires_at: Option<UnixMs>, now: UnixMs) -> Self {
+        let ApiKey { name, tenant, environment, namespace, permissions, only, .. } = key.clone();
+        let expires_at = expires_at.or(key.expires_at.map(|at| now.plus(at.since(key.created_at))));
+        Self { name, tenant, environment, namespace: Some(namespace), permissions, only, expires_at }
+    }
+
+    /// Whether the key needs store format 0.8, because an older node could not enforce it.
+    #[must_use]
+    pub const fn needs_current_format(&self) -> bool {
+        self.only.is_some() || self.expires_at.is_some()
+    }
+
+    /// Checks the limits and the expiry.
+    #[must_use]
+    pub fn problems(&self, is_class: impl Fn(&str) -> bool, now: UnixMs) -> Vec<FieldProblem> {
+        let mut classes = self.only.iter().flat_map(|only| only.classes.iter().flatten());
+        let is_restricted_admin = self.only.is_some() && self.permissions.contains(&KeyPermission::Admin);
+        let checks = [
+            (is_restricted_admin, "/can", "must not include `admin` for a restricted key"),
+            (!classes.all(|class| is_class(class)), "/only/classes", "must name only configured classes"),
+            (self.expires_at.is_some_and(|at| at <= now), "/expires_at", "must be in the future"),
+        ];
+        let failed = checks.into_iter().filter(|(has_failed, ..)| *has_failed);
+        failed.map(|(_, pointer, detail)| FieldProblem::new(pointer, detail)).collect()
+    }
+
     /// Returns the secret key, to be shown once, and the record to store.
     #[must_use]
     pub fn generate(self, random_bytes: [u8; RANDOM_BYTES], now: UnixMs) -> (String, ApiKey) {
@@ -88,12 +120,15 @@ impl NewKey {
             name: self.name,
             tenant: self.tenant,
             environment: self.environment,
-            namespace: self.namespace,
+            namespace: self.namespace.unwrap_or_else(|| public_id(&hash)),
             permissions,
             hash,
             is_operator: false,
             created_at: now,
             revoked_at: None,
+            only: self.only,
+            expires_at: self.expires_at,
+            retires_at: None,
         };
         (secret, key)
     }

@@ -50,7 +50,7 @@ codes! {
     BadParameter = "bad_parameter", BAD_REQUEST, "A query parameter is invalid";
     /// There is no valid key in the Authorization header (`Authorization: Bearer blf_…`).
     Unauthenticated = "unauthenticated", UNAUTHORIZED, "A valid API key is required";
-    /// The key is valid but lacks the permission that `detail` names.
+    /// The key is valid, but lacks the permission or is restricted in the way that `detail` names.
     Forbidden = "forbidden", FORBIDDEN, "Permission denied";
     /// A callback does not have a valid signature from the provider that it names.
     Unverified = "unverified", FORBIDDEN, "The callback could not be verified";
@@ -159,11 +159,15 @@ impl Problem {
     }
 
     /// Builds the problem for invalid fields. Returns `misdirected` instead if one of the errors says that the request
-    /// belongs to another region.
+    /// belongs to another region, and `forbidden` if it is outside the key's limits.
     #[must_use]
     pub fn invalid(errors: Vec<FieldProblem>) -> Self {
         if let Some(home) = find_home_region(&errors) {
             return Self::misdirected(home.clone());
+        }
+        if let Some(error) = errors.iter().find(|error| error.kind == Some(ProblemKind::Forbidden)) {
+            let reason = format!("{} {}", error.pointer, error.detail);
+            return Self::new(Code::Forbidden, format!("The API key is restricted: {}.", reason.trim_start()));
         }
         if let Some(subject) = unreadable::subject(&errors) {
             return Self::new(Code::StoreUnavailable, format!("The {subject} cannot be read. Retry the request."))
@@ -222,6 +226,12 @@ impl Problem {
             Code::UnsupportedEncoding => Some((header::ACCEPT_ENCODING, HeaderValue::from_static("gzip, br"))),
             _ => None,
         }
+    }
+}
+
+impl From<FieldProblem> for Problem {
+    fn from(error: FieldProblem) -> Self {
+        Self::invalid(vec![error])
     }
 }
 

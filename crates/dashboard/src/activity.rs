@@ -123,11 +123,14 @@ pub(crate) async fn list(
         api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered_query() })).await?;
     let head = newest_page.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
     let is_unchanged = request.known_head.as_ref() == Some(&head) && !filters_on_mutable_field(&request.search.query);
-    let page = if is_unchanged { Page::new([], None) } else { load_page(&api, request.search).await?.0 };
+    let page = if is_unchanged { Page::new([], None) } else { load_page(&api, &auth.caller, request.search).await?.0 };
     let refreshed = if request.refresh_ids.is_empty() {
         Vec::new()
     } else {
-        load_page(&api, SearchQuery { ids: Some(request.refresh_ids), ..unfiltered_query() }.into()).await?.0.data
+        load_page(&api, &auth.caller, SearchQuery { ids: Some(request.refresh_ids), ..unfiltered_query() }.into())
+            .await?
+            .0
+            .data
     };
     let group_and_key_ids =
         page.data.iter().flat_map(|row| [row.group.clone(), row.asked_by.clone()]).flatten().collect();

@@ -310,5 +310,8 @@ fn session_key(api: &SharedApi, session: &Session, owner: &str) -> Option<ApiKey
         is_operator: true,
         created_at: UnixMs(0),
         revoked_at: None,
+        only: None,
+        expires_at: None,
+        retires_at: None,
     })
 }

@@ -197,11 +197,31 @@ pub struct TemplateRef {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Collapse {
-    /// The caller's collapse key.
+    /// The caller's collapse key, after the namespace if its API key is restricted.
     pub key: String,
     /// If set, an unsent delivery with the same key and address and a lower version ends as superseded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<i64>,
+}
+
+impl Collapse {
+    /// No request can contain it, so no caller can name a key of another namespace.
+    const NAMESPACE_SEPARATOR: char = '\u{1f}';
+
+    /// Makes the key distinct from those outside the namespace.
+    #[must_use]
+    pub fn within(mut self, namespace: Option<&str>) -> Self {
+        if let Some(namespace) = namespace {
+            self.key = format!("{namespace}{}{}", Self::NAMESPACE_SEPARATOR, self.key);
+        }
+        self
+    }
+
+    /// Returns a stored key as the caller wrote it.
+    #[must_use]
+    pub fn requested_key(key: &str) -> &str {
+        key.split_once(Self::NAMESPACE_SEPARATOR).map_or(key, |(_, requested)| requested)
+    }
 }
 
 /// Keyed hashes of the canonical request, whole and per JSON pointer. They show which fields differ when a key is

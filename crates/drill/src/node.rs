@@ -224,8 +224,13 @@ impl DrillNode {
             Some(Guard::SharedRecord) => format!("keys-of-{}", self.name),
             _ => "main".to_owned(),
         };
-        let caller =
-            Caller { tenant: TENANT.into(), environment: ENVIRONMENT.into(), namespace, key_id: API_KEY_ID.into() };
+        let caller = Caller {
+            tenant: TENANT.into(),
+            environment: ENVIRONMENT.into(),
+            namespace,
+            key_id: API_KEY_ID.into(),
+            only: None,
+        };
         let unique_field =
             request.unique_key.map(|unique_key| format!(r#""unique":"{unique_key}","#)).unwrap_or_default();
         let body =

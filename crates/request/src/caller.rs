@@ -1,6 +1,6 @@
 //! The identity behind a request. It comes from the API key alone; nothing else in a request can change it.
 
-use belfry_core::ports::api_keys::ApiKey;
+use belfry_core::ports::api_keys::{ApiKey, KeyLimits};
 use belfry_core::ports::deliveries::Owner;
 
 /// Starts the [`Caller::key_id`] of a dashboard user.
@@ -14,6 +14,8 @@ pub struct Caller {
     pub namespace: String,
     /// The API key's public id, shown in timelines.
     pub key_id: String,
+    /// Present for a restricted key. Work that it has started, such as a workflow's run, has no limits.
+    pub only: Option<KeyLimits>,
 }
 
 impl Caller {
@@ -24,6 +26,7 @@ impl Caller {
             environment: key.environment.clone(),
             namespace: key.namespace.clone(),
             key_id: key.id.clone(),
+            only: key.only.clone(),
         }
     }
 
@@ -31,7 +34,7 @@ impl Caller {
     #[must_use]
     pub fn background(owner: &Owner, name: &str) -> Self {
         let Owner { tenant, environment } = owner.clone();
-        Self { tenant, environment, namespace: String::new(), key_id: name.to_owned() }
+        Self { tenant, environment, namespace: String::new(), key_id: name.to_owned(), only: None }
     }
 
     /// Whether the caller is Belfry itself. Internal namespaces contain a space, which an API key's namespace never

@@ -53,6 +53,8 @@ pub enum ProblemKind {
     NotTracked,
     /// A template lacks the unsubscribe link that its class offers.
     MissingUnsubscribe,
+    /// The request is outside the limits of its restricted key.
+    Forbidden,
 }
 
 impl ProblemKind {
@@ -60,7 +62,7 @@ impl ProblemKind {
     #[must_use]
     pub const fn code(self) -> Option<&'static str> {
         match self {
-            Self::MissingAddress | Self::UnknownField => None,
+            Self::MissingAddress | Self::UnknownField | Self::Forbidden => None,
             Self::NoProvider => Some("no_provider"),
             Self::HeaderNotFound => Some("header_not_found"),
             Self::NotTracked => Some("not_tracked"),

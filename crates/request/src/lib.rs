@@ -7,6 +7,7 @@ pub mod closed_sets;
 pub mod fields;
 pub mod instant;
 pub mod json;
+pub mod key_limits;
 pub mod object;
 pub mod phone;
 pub mod recipient;

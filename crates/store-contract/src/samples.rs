@@ -37,6 +37,9 @@ pub fn api_key(n: i64) -> ApiKey {
         is_operator: false,
         created_at: UnixMs(START.0 + n),
         revoked_at: None,
+        only: None,
+        expires_at: None,
+        retires_at: None,
     }
 }
 

@@ -45,6 +45,20 @@ impl RedisStore {
         Ok(Some((body, key)))
     }
 
+    /// Returns whether the key exists.
+    async fn update_api_key(&self, id: &str, change: &Change, update: impl Fn(&mut ApiKey)) -> Result<bool> {
+        loop {
+            let Some((previous_body, mut key)) = self.load_api_key("key_by_id", id).await? else { return Ok(false) };
+            update(&mut key);
+            let args = vec![id.as_bytes().to_vec(), previous_body, encode_api_key(&key)?];
+            let swap_reply = self.run_installation_op(&self.logged("put_key", change), args, WaitFor::Durable).await?;
+            // Any reply but 1 means that the key was modified concurrently, so read it again.
+            if matches!(swap_reply, Some(Value::Int(1))) {
+                return Ok(true);
+            }
+        }
+    }
+
     /// Runs an operation whose reply is a list.
     async fn run_list_op(&self, operation: &str, args: Vec<Vec<u8>>) -> Result<Vec<Value>> {
         let script_reply = self.run_installation_op(operation, args, WaitFor::Executed).await?;
@@ -138,18 +152,10 @@ impl ApiKeyStore for RedisStore {
     }
 
     async fn revoke(&self, id: &str, now: UnixMs) -> Result<bool> {
-        let change = Change::KeyRevoked { id: id.into(), at: now };
-        loop {
-            let Some((previous_body, mut key)) = self.load_api_key("key_by_id", id).await? else { return Ok(false) };
-            if key.revoked_at.is_none() {
-                key.revoked_at = Some(now);
-            }
-            let args = vec![id.as_bytes().to_vec(), previous_body, encode_api_key(&key)?];
-            let swap_reply = self.run_installation_op(&self.logged("put_key", &change), args, WaitFor::Durable).await?;
-            // Any reply but 1 means that the key was modified concurrently, so read it again.
-            if matches!(swap_reply, Some(Value::Int(1))) {
-                return Ok(true);
-            }
-        }
+        self.update_api_key(id, &Change::KeyRevoked { id: id.into(), at: now }, |key| key.revoke(now)).await
+    }
+
+    async fn retire(&self, id: &str, at: UnixMs) -> Result<bool> {
+        self.update_api_key(id, &Change::KeyRetired { id: id.into(), at }, |key| key.retire(at)).await
     }
 }

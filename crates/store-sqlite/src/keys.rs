@@ -29,15 +29,13 @@ impl SqliteCore {
 
     /// # Errors
     /// As [`SqliteCore::create_key`].
-    pub fn revoke_key(&mut self, id: &str, now: UnixMs) -> Result<bool> {
+    pub fn update_key(&mut self, id: &str, update: impl FnOnce(&mut ApiKey)) -> Result<bool> {
         let body: Option<String> =
             self.conn.prepare_cached(sql::KEY_BY_ID)?.query_row([id], |row| row.get(0)).optional()?;
         let Some(body) = body else { return Ok(false) };
         let mut key = parse_api_key(&body)?;
-        if key.revoked_at.is_none() {
-            key.revoked_at = Some(now);
-            self.conn.prepare_cached(sql::PUT_KEY)?.execute([id, &rows::to_json(&key)?])?;
-        }
+        update(&mut key);
+        self.conn.prepare_cached(sql::PUT_KEY)?.execute([id, &rows::to_json(&key)?])?;
         Ok(true)
     }
 

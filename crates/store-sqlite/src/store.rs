@@ -330,7 +330,15 @@ impl ApiKeyStore for SqliteStore {
     async fn revoke(&self, id: &str, now: UnixMs) -> StoreResult<bool> {
         let change = Change::KeyRevoked { id: id.into(), at: now };
         let id = id.to_owned();
-        self.write_logged_if(Some(change), |exists| *exists, move |db, _| db.revoke_key(&id, now)).await
+        self.write_logged_if(Some(change), |exists| *exists, move |db, _| db.update_key(&id, |key| key.revoke(now)))
+            .await
+    }
+
+    async fn retire(&self, id: &str, at: UnixMs) -> StoreResult<bool> {
+        let change = Change::KeyRetired { id: id.into(), at };
+        let id = id.to_owned();
+        self.write_logged_if(Some(change), |exists| *exists, move |db, _| db.update_key(&id, |key| key.retire(at)))
+            .await
     }
 }
 

@@ -6,6 +6,12 @@
 //!
 //! `login_code` has no WhatsApp part, because each business has its own approved template.
 
+/// Whether a built-in template has this name, whatever overrides it.
+#[must_use]
+pub fn is_built_in(name: &str) -> bool {
+    BUILT_IN_FILES.iter().any(|(path, _)| path.split('/').next() == Some(name))
+}
+
 pub const BUILT_IN_FILES: &[(&str, &str)] = &[
     ("_shared/amounts.txt", include_str!("../../../templates/_shared/amounts.txt")),
     ("_shared/email.html", include_str!("../../../templates/_shared/email.html")),

@@ -71,6 +71,7 @@ use folder::FolderContents;
 use template::Template;
 use thread_pool::{JOB_TIMEOUT, TemplateJobError};
 
+pub use self::built_in::is_built_in;
 pub use attachments::media_type_from_name;
 pub use error::{RenderError, RenderErrorKind, TemplateError};
 pub use execution::SANDBOX_JOBS;

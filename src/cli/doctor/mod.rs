@@ -1,13 +1,18 @@
 //! The `doctor` command: runs every check that is possible from this machine and suggests a fix for each finding.
 
+use std::sync::Arc;
+
+use belfry_admin::key_expiry::KeyExpiries;
 use belfry_cli::exit::Exit;
 use belfry_cli::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json};
+use belfry_core::system::SystemClock;
 use belfry_domain::ChannelKind;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::lint::lint;
 use serde_json::json;
 
 use super::ServerContext;
+use crate::app::Stores;
 use crate::app::probe::{self, OpenStoreError, open_store};
 use crate::config::{Config, StoreKind};
 
@@ -84,6 +89,7 @@ pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     let history_check = history::check_database(&config, &open_result).await;
     let encryption_check = encryption::check_keys(&config, &open_result).await;
     let workflows_check = workflows::check_stored(&config, &open_result).await;
+    let keys_check = check_key_expiries(&config, &open_result).await;
     // The store's lock shows whether a server is using the store. A response at the listen address does not, because it
     // may come from a server on another store.
     match open_result {
@@ -107,6 +113,7 @@ pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     }
     checks.extend(history_check);
     checks.extend(encryption_check);
+    checks.extend(keys_check);
     checks.push(host::check_folder(&config));
     checks.push(host::check_disk(&config));
     checks.push(host::check_clock());
@@ -128,6 +135,15 @@ fn check_environment(config: &Config) -> Option<CheckResult> {
     let variables = &config.unknown_env_vars;
     let message = format!("ignored: {}; use BELFRY__SECTION__KEY to override a key", variables.join(", "));
     (!variables.is_empty()).then(|| CheckResult::new("environment", CheckVerdict::Note, message))
+}
+
+async fn check_key_expiries(config: &Config, store: &Result<Stores, OpenStoreError>) -> Option<CheckResult> {
+    let warning = match store {
+        Ok(stores) => KeyExpiries::new(stores.api_keys.clone(), Arc::new(SystemClock)).warning().await,
+        Err(OpenStoreError::InUse) => server::problem(config, "api_keys").await,
+        Err(_) => None,
+    };
+    Some(CheckResult::new("api keys", CheckVerdict::Finding, warning?))
 }
 
 async fn check_sandbox(config: &Config) -> CheckResult {

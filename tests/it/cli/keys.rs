@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::run;
 use super::server_process::ServerProcess;
@@ -25,7 +25,24 @@ fn assert_key_lifecycle(dir: &Path) {
     assert!(row.contains("night shift") && row.contains("shop") && !list_output.stdout.contains(key), "{row}");
 
     let stdout = run(dir, &["keys", "create"], &[]).stdout;
-    assert!(stdout.contains("for tenant default, environment live") && stdout.contains("It can send and cancel; read"));
+    assert!(stdout.contains("for tenant default, environment live") && stdout.contains("login codes"));
+
+    let limits = ["--classes", "marketing", "--templates", "weekly", "--expires", "7d"];
+    let restricted = run_json(dir, &[&["keys", "create", "--can", "send"][..], &limits].concat());
+    assert_eq!(restricted["only"], json!({"classes": ["marketing"], "templates": ["weekly"]}));
+    assert_eq!(restricted["namespace"], restricted["id"]);
+    let rolled = run_json(dir, &["keys", "roll", restricted["id"].as_str().unwrap(), "--overlap", "0s"]);
+    assert_eq!([&rolled["only"], &rolled["namespace"]], [&restricted["only"], &restricted["id"]]);
+    let stdout = run(dir, &["keys", "list"], &[]).stdout;
+    for state in ["expired 2", "expires 2", "only classes marketing and templates weekly"] {
+        assert!(stdout.contains(state), "{stdout}");
+    }
+    let stdout = run(dir, &["doctor", "--output", "json"], &[]).stdout;
+    assert!(stdout.contains("1 API key expires within 7 days"), "{stdout}");
+    for (flag, value) in [("--classes", "marketting"), ("--expires", "2001-01-01T00:00:00Z")] {
+        let output = run(dir, &["keys", "create", flag, value], &[]);
+        assert!(output.code > 0 && output.stderr.contains(flag), "{output:?}");
+    }
 
     let revoke_output = run(dir, &["keys", "revoke", id], &[]);
     assert!(revoke_output.code == 0 && revoke_output.stdout.contains("is revoked"), "{revoke_output:?}");
@@ -76,6 +93,27 @@ fn keys_are_created_and_revoked_while_a_server_owns_the_store() {
     std::fs::remove_file(dir.join(".belfry/api-key")).unwrap();
     let no_key_output = run(dir, &["keys", "list"], &[]);
     assert!(no_key_output.code == 1 && no_key_output.stderr.contains("--api-key-file"), "{no_key_output:?}");
+}
+
+#[test]
+fn a_key_that_the_previous_release_could_not_enforce_needs_the_current_format() {
+    let dir = tempfile::tempdir().unwrap();
+    let env = [("BELFRY__STORE__KEEP_ROLLBACK", "true")];
+    let assert_refusals = || {
+        let created = run(dir.path(), &["keys", "create", "--output", "json"], &env);
+        let key: Value = serde_json::from_str(&created.stdout).unwrap();
+        for args in
+            [&["create", "--restricted"][..], &["create", "--expires", "7d"], &["roll", key["id"].as_str().unwrap()]]
+        {
+            let output = run(dir.path(), &[&["keys"], args].concat(), &env);
+            assert!(output.code > 0 && output.stderr.contains("needs store format 0.8"), "{output:?}");
+        }
+    };
+    let server = ServerProcess::start(dir.path(), &["--port", "0"], &env);
+    assert_refusals();
+    server.signal(Signal::INT);
+    assert_eq!(server.wait_for_exit().0.code(), Some(0));
+    assert_refusals();
 }
 
 #[test]

@@ -135,7 +135,13 @@ pub struct TestCluster {
 }
 
 pub fn caller() -> Caller {
-    Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() }
+    Caller {
+        tenant: "acme".into(),
+        environment: "live".into(),
+        namespace: "main".into(),
+        key_id: "key_1".into(),
+        only: None,
+    }
 }
 
 impl TestCluster {

@@ -66,8 +66,13 @@ async fn only_the_first_attempt_reuses_the_message_rendered_at_accept() {
     let services = Services::new(deps, &[7; 32]);
     let worker: Arc<dyn LocalWorker> = Arc::new(BusyWorker);
     services.intake.attach_worker(Arc::downgrade(&worker));
-    let caller =
-        &Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() };
+    let caller = &Caller {
+        tenant: "acme".into(),
+        environment: "live".into(),
+        namespace: "main".into(),
+        key_id: "key_1".into(),
+        only: None,
+    };
     let context = RequestContext {
         caller,
         recipients: &Default::default(),

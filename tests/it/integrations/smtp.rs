@@ -103,6 +103,12 @@ fn slow_email_is_rejected_without_authentication_or_with_a_revoked_key() {
     client.command(&auth_command(read_only_key["key"].as_str().unwrap()), "535 5.7.8 The API key lacks");
     ["535 ", "535 ", "421 "].into_iter().for_each(|reply| drop(client.command(&auth_command("guess"), reply)));
 
+    let restricted_key = server.post("/v1/keys", "k", &json!({"only": {}}));
+    let mut client = SmtpClient::connect(server.smtp_address());
+    client.expect_reply("220 ");
+    client.command("EHLO shop", "250 ");
+    client.command(&auth_command(restricted_key["key"].as_str().unwrap()), "535 5.7.8 A restricted API key");
+
     let send_key = server.post("/v1/keys", "k", &json!({}));
     let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), send_key["key"].as_str().unwrap());
     server.call("DELETE", &format!("/v1/keys/{}", send_key["id"].as_str().unwrap()), None, None);

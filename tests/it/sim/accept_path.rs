@@ -179,6 +179,7 @@ impl AcceptPath {
             environment: "live".into(),
             namespace,
             key_id: "key_000000000000".into(),
+            only: None,
         };
         let recipient_fields = intent.recipient_fields();
         let content_fields = self.content_fields(intent);

@@ -91,15 +91,29 @@ impl IntakeService {
     ) -> Candidate {
         let text = |name| node.member(name).and_then(Node::text);
         let mut category_class = None;
-        if let (None, Some(category), Some(_)) = (text("class"), text("category"), text("unique")) {
-            category_class = Some(Box::pin(self.business_key_class(&context.caller.owner(), category)).await);
+        if let (None, Some(category)) = (text("class"), text("category"))
+            && (text("unique").is_some() || context.caller.only.is_some())
+        {
+            category_class = Some(Box::pin(self.category_class(&context.caller.owner(), category)).await);
         }
-        let business_key = text("class").or_else(|| category_class.as_ref()?.as_deref().ok()).zip(text("unique"));
+        let class = text("class").or_else(|| category_class.as_ref()?.as_deref().ok());
+        let business_key = class.zip(text("unique"));
         let id = derive_notification_id(context.caller, &arrival.key, business_key);
         let entry_point = if business_key.is_some() { EntryPoint::Unique } else { arrival.via };
+        if context.caller.only.is_some()
+            && let Some(class) = class
+            && let Err(problem) = context.caller.check_notification(&(self.platform.policy)(), class, node)
+        {
+            return Candidate::refused(
+                id,
+                entry_point,
+                fingerprint(&self.platform.secret, node, ignored_member),
+                problem,
+            );
+        }
         let mut candidate = self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await;
-        // The id was derived without the category's class, which could not be read. Refuse the request even if
-        // validation could read it, or a retry would get another id.
+        // The category's class could not be read. Refuse the request even if validation could read it, or a retry would
+        // get another id, and the key's limits would go unchecked.
         if let Some(Err(problem)) = category_class
             && !candidate.problems().contains(&problem)
         {
@@ -108,8 +122,8 @@ impl IntakeService {
         candidate
     }
 
-    /// Returns the class in which the business keys of a category are unique, even after its deletion.
-    async fn business_key_class(&self, owner: &Owner, category: &str) -> Result<String, FieldProblem> {
+    /// Returns the class of a category, even after its deletion.
+    async fn category_class(&self, owner: &Owner, category: &str) -> Result<String, FieldProblem> {
         let categories = self.directory.categories.all(owner).await.map_err(|_| unreadable::category())?;
         match categories.find(category) {
             Some(category) => Ok(category.class.clone()),

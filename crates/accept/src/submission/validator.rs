@@ -508,7 +508,8 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         if self.request.version.is_present() && !self.request.collapse.is_present() {
             self.problems.add("/version", "is allowed only together with collapse");
         }
-        key.map(|key| Collapse { key, version })
+        let caller = self.context.request_context.caller;
+        key.map(|key| Collapse { key, version }.within(caller.only.as_ref().map(|_| caller.namespace.as_str())))
     }
 
     /// Rejects an intent older than the deduplication window, so that it is never mistaken for a new one. Returns

@@ -27,7 +27,7 @@ const NOTICE_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
 pub struct AlertLedger {
     /// The monitoring nodes, longest-serving first, each with the time of its last check.
     nodes: Vec<(String, UnixMs)>,
-    /// The number of incidents is bounded, since every subject is a name from the configuration.
+    /// The number of incidents is bounded, since a subject is a name from the configuration or one of a few API keys.
     incidents: Vec<TrackedIncident>,
 }
 

@@ -28,6 +28,7 @@ use tokio::sync::watch;
 
 use self::ledger::{AlertLedger, AlertNotice, Observation};
 pub use self::send::{AlertChannel, AlertDestination};
+use crate::key_expiry::KeyExpiries;
 
 /// A store that does not respond within this time counts as unavailable.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -101,6 +102,7 @@ impl AlertPlan {
 pub struct AlertStores {
     pub deliveries: Arc<dyn DeliveryStore>,
     pub vault: Arc<Vault>,
+    pub key_expiries: KeyExpiries,
     /// Whether other nodes may use the same store.
     pub is_shared: bool,
     /// Whether pauses cover a whole lane, in which case its backlog is intentional.
@@ -211,6 +213,7 @@ impl Alerts {
         }
         let depths = store.deliveries.queue_depths().await?;
         incidents.extend(plan.backlog_incidents(&depths, &*store.is_paused, self.clock.now()));
+        incidents.extend(store.key_expiries.incidents().await);
         let observed_for = state.store_available_since.map_or(Duration::ZERO, |since| self.clock.monotonic() - since);
         // Decide when a silent node counts as dead. If the store is not shared, any other node in the ledger is an
         // earlier process and certainly gone. Just after a store outage, the other nodes may not have had time to

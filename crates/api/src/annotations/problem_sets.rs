@@ -134,6 +134,10 @@ problem_set!(
     UpgradeProblems = COMMON_CODES, [Code::InvalidState]
 );
 problem_set!(
+    /// Problems of creating or rolling an API key.
+    KeyProblems = COMMON_CODES, BODY_CODES, [Code::NotFound, Code::InvalidState]
+);
+problem_set!(
     /// Problems of re-encrypting the store.
     ReencryptProblems = COMMON_CODES, BODY_CODES, [Code::InvalidState]
 );

@@ -4,6 +4,9 @@
 //! key manages only its own tenant and environment, because a `test` key must never lead to real sending. Keys outside
 //! the scope are treated as nonexistent.
 
+pub mod roll;
+
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use crate::key_format::{self, LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
@@ -11,8 +14,13 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use belfry_core::ports::api_keys::{ApiKey, KeyPermission, MAX_KEY_PAGE_SIZE};
+use belfry_admin::key_use::read_last_uses;
+use belfry_core::crypto::vault::Vault;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::api_keys::{ApiKey, KeyLimits, KeyPermission, MAX_KEY_PAGE_SIZE};
 use belfry_core::store_deadline;
+use belfry_core::store_format::{FormatBlocker, StoreFormat};
+use belfry_domain::UnixMs;
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::instant::rfc3339;
 use belfry_request::object::request;
@@ -22,9 +30,9 @@ use belfry_request::{closed_sets, rules};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::annotations::{BodyProblems, ListProblems, ReadProblems};
+use crate::annotations::{KeyProblems, ListProblems, ReadProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
-use crate::problem::Problem;
+use crate::problem::{Code, Problem};
 use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
@@ -32,6 +40,9 @@ use crate::request::headers::mark_replayed;
 use crate::request::path::Id;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::state::{Api, SharedApi};
+
+/// Maximum length of each list in `only`.
+const MAX_LISTED_NAMES: usize = 100;
 
 type KeyPager = Pager<u64, MAX_KEY_PAGE_SIZE, MAX_KEY_PAGE_SIZE>;
 
@@ -43,14 +54,36 @@ request! {
         tenant: Option<String> = scope_name(),
         /// `live`, `test` or a configured environment. Other names are rejected.
         environment: Option<String> = scope_name(),
-        /// Keys with the same namespace share their Idempotency-Keys.
+        /// Keys with the same namespace share their Idempotency-Keys. A restricted key has its own by default.
         namespace: Option<String> = scope_name(),
         /// The key's permissions. Defaults to `send` and `read`.
         can: Option<Vec<KeyPermission>> = permissions().doc_as::<closed_sets::Permission>().doc_bounds(1..=4),
         /// A key created in another region, to make it valid in this region too. Requires an operator key.
-        same_as: Option<String> =
-            custom(Kind::String, |node, _| Some(node.text().unwrap_or_default().to_owned())).doc_bounds(1..=255),
+        same_as: Option<String> = secret_key(),
+        /// Restricts the key, even if empty. It then writes no profile, reads no content, and reaches only the endpoints
+        /// for sending, for the state of messages and for templates. Not allowed with `admin`.
+        only: Option<NewKeyLimits> = nested::<NewKeyLimits>(),
+        /// When the key stops working. Defaults to never.
+        expires_at: Option<UnixMs> = timestamp(),
     }
+
+    /// An absent list allows everything that need not be named.
+    struct NewKeyLimits {
+        /// The classes that the key may use. A sensitive class, such as `code`, must be named.
+        classes: Option<BTreeSet<String>> = names(64),
+        /// The templates that the key may use. With this list, it cannot send inline content. To change a built-in
+        /// template, the key must name it.
+        templates: Option<BTreeSet<String>> = names(128),
+    }
+}
+
+fn secret_key<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::custom(Kind::String, |node, _| Some(node.text().unwrap_or_default().to_owned())).doc_bounds(1..=255)
+}
+
+fn names<'a>(max_chars: usize) -> Rule<impl Reader<'a, BTreeSet<String>>> {
+    rules::non_empty_list(MAX_LISTED_NAMES, rules::text(max_chars), "must have at least one name, or be omitted")
+        .then(|names: Vec<String>, _| Some(names.into_iter().collect()))
 }
 
 /// The name of a tenant, an environment or a namespace.
@@ -91,6 +124,18 @@ pub struct KeyView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
     pub revoked_at: Option<String>,
+    /// Present for a restricted key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub only: Option<KeyLimits>,
+    /// When the key stops working. For a rolled key, that is the end of the overlap.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub expires_at: Option<String>,
+    /// The minute in which the key was last used. Present in a list of keys, once the key has been used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub last_used_at: Option<String>,
 }
 
 /// A newly created key.
@@ -133,7 +178,19 @@ impl KeyView {
             operator: key.is_operator,
             created_at: rfc3339(key.created_at),
             revoked_at: key.revoked_at.map(rfc3339),
+            only: key.only.clone(),
+            expires_at: key.ends_at().map(rfc3339),
+            last_used_at: None,
         }
+    }
+
+    /// Returns the views with `last_used_at`.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn load_all(vault: &Vault, keys: &[ApiKey]) -> Result<Vec<Self>, StoreError> {
+        let with_use = |(key, at): (_, Option<UnixMs>)| Self { last_used_at: at.map(rfc3339), ..Self::new(key) };
+        Ok(keys.iter().zip(read_last_uses(vault, keys).await?).map(with_use).collect())
     }
 }
 
@@ -183,10 +240,11 @@ pub async fn list(
     let mut keys = Vec::new();
     loop {
         let page = api.deps.api_keys.list_key_page(tenant, cursor, limit);
-        let page = api.call_store("list", page).await?;
+        let mut page = api.call_store("list", page).await?;
         store_deadline::renew();
-        let visible_keys = page.keys.iter().filter(|key| can_manage(&auth.key, &key.tenant, &key.environment));
-        keys.extend(visible_keys.map(KeyView::new));
+        page.keys.retain(|key| can_manage(&auth.key, &key.tenant, &key.environment));
+        keys.extend(api.call_store("list", KeyView::load_all(&api.platform.vault, &page.keys)).await?);
+        store_deadline::renew();
         cursor = page.next_cursor;
         if is_paged || cursor.is_none() {
             return Ok(Json(Page::new(keys, cursor.map(encode_cursor))));
@@ -206,7 +264,7 @@ pub async fn list(
     request_body = NewKeyRequest,
     responses(
         (status = 201, description = "The API key was created and can be used immediately.", body = CreatedKey),
-        BodyProblems
+        KeyProblems
     ),
     security(("key" = []))
 )]
@@ -216,29 +274,70 @@ pub async fn create(
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let credential =
-        [header::AUTHORIZATION, header::COOKIE].iter().find_map(|name| request.headers().get(name).cloned());
+    let credential = credential_of(&request);
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let (same_as, new_key) = body.parse(|mut request: NewKeyRequest, problems| {
         Some((request.same_as.take(), validate_new_key(&api, &auth.key, request, problems)))
     })?;
-    let random_bytes = match same_as {
-        Some(existing_key) => {
-            random_bytes_from_existing_key(&api, &attempt, &auth.key, &existing_key, &new_key).await?
-        }
-        None => {
-            // A repeat derives the same secret. The store alone cannot, because it lacks the caller's credential.
-            let salt = attempt.select(&api, "salt", generate_random_bytes(&api)).await?;
-            let hash =
-                api.platform.secret.hash(&[b"api key", &salt, credential.as_ref().map_or(&[], HeaderValue::as_bytes)]);
-            std::array::from_fn(|index| hash[index])
-        }
-    };
+    if !attempt.is_repeat() {
+        check_new_key(&api, &new_key)?;
+    }
+    if new_key.needs_current_format() {
+        raise_format(&api).await?;
+    }
+    let random_bytes = choose_random_bytes(&api, &attempt, &auth.key, credential, same_as, &new_key).await?;
     let (secret, key) = new_key.generate(random_bytes, api.deps.clock.now());
+    store_key(&api, secret, key).await
+}
+
+fn credential_of(request: &Request) -> Option<HeaderValue> {
+    [header::AUTHORIZATION, header::COOKIE].iter().find_map(|name| request.headers().get(name).cloned())
+}
+
+fn check_new_key(api: &Api, new_key: &NewKey) -> Result<(), Problem> {
+    let policy = (api.deps.policy)();
+    let problems = new_key.problems(|class| policy.classes.contains_key(class), api.deps.clock.now());
+    if problems.is_empty() { Ok(()) } else { Err(Problem::invalid(problems)) }
+}
+
+#[must_use]
+pub fn format_blocked_message(blocker: FormatBlocker) -> String {
+    format!("A key that is restricted, expires or is rolled needs store format 0.8, but {}.", blocker.message())
+}
+
+async fn raise_format(api: &Api) -> Result<(), Problem> {
+    let result = api.call_store("markers", api.platform.format.raise(StoreFormat::CURRENT)).await?;
+    result.map_err(|blocker| Problem::new(Code::InvalidState, format_blocked_message(blocker)))
+}
+
+async fn choose_random_bytes(
+    api: &Api,
+    attempt: &RequestAttempt,
+    caller_key: &ApiKey,
+    credential: Option<HeaderValue>,
+    same_as: Option<String>,
+    new_key: &NewKey,
+) -> Result<[u8; RANDOM_BYTES], Problem> {
+    if let Some(existing_key) = same_as {
+        return random_bytes_from_existing_key(api, attempt, caller_key, &existing_key, new_key).await;
+    }
+    // A repeat derives the same secret. The store alone cannot, because it lacks the caller's credential.
+    let salt = attempt.select(api, "salt", generate_random_bytes(api)).await?;
+    let hash = api.platform.secret.hash(&[b"api key", &salt, credential.as_ref().map_or(&[], HeaderValue::as_bytes)]);
+    Ok(std::array::from_fn(|index| hash[index]))
+}
+
+async fn store_key(api: &Api, secret: String, key: ApiKey) -> Result<Response, Problem> {
     api.call_store("create", api.deps.api_keys.create(key.clone())).await?;
+    api.key_expiries.forget();
     let view =
         KeyView::new(&api.call_store("by_hash", api.deps.api_keys.find_key_by_hash(&key.hash)).await?.unwrap_or(key));
     Ok((StatusCode::CREATED, Json(CreatedKey { key: secret, about: view })).into_response())
+}
+
+async fn find_managed_key(api: &Api, caller_key: &ApiKey, id: &str) -> Result<ApiKey, Problem> {
+    let found_key = api.call_store("by_id", api.deps.api_keys.find_key_by_id(id)).await?;
+    found_key.filter(|key| can_manage(caller_key, &key.tenant, &key.environment)).ok_or_else(Problem::not_found)
 }
 
 /// Revoke an API key
@@ -261,13 +360,12 @@ pub async fn revoke(
     auth: Authorized<CanAdmin>,
     Id(KeyId(id)): Id<KeyId>,
 ) -> Result<Response, Problem> {
-    let found_key = api.call_store("by_id", api.deps.api_keys.find_key_by_id(&id)).await?;
-    let found_key = found_key.filter(|key| can_manage(&auth.key, &key.tenant, &key.environment));
-    let key_before_revocation = found_key.ok_or_else(Problem::not_found)?;
+    let key_before_revocation = find_managed_key(&api, &auth.key, &id).await?;
     if !api.call_store("revoke", api.deps.api_keys.revoke(&id, api.deps.clock.now())).await? {
         return Err(Problem::not_found());
     }
     api.key_cache.evict(&key_before_revocation.hash);
+    api.key_expiries.forget();
     let revoked_key =
         api.call_store("by_id", api.deps.api_keys.find_key_by_id(&id)).await?.ok_or_else(Problem::not_found)?;
     let mut response = Json(KeyView::new(&revoked_key)).into_response();
@@ -317,7 +415,8 @@ fn generate_random_bytes(api: &Api) -> [u8; RANDOM_BYTES] {
 fn validate_new_key(api: &Api, caller_key: &ApiKey, request: NewKeyRequest, problems: &mut Problems) -> NewKey {
     let tenant = request.tenant.unwrap_or_else(|| caller_key.tenant.clone());
     let environment = request.environment.unwrap_or_else(|| caller_key.environment.clone());
-    let namespace = request.namespace.unwrap_or_else(|| caller_key.namespace.clone());
+    let only = request.only.map(|NewKeyLimits { classes, templates }| KeyLimits { classes, templates });
+    let namespace = request.namespace.or_else(|| only.is_none().then(|| caller_key.namespace.clone()));
     let permissions = request.can.unwrap_or_else(|| vec![KeyPermission::Send, KeyPermission::Read]);
     if tenant != caller_key.tenant && !caller_key.is_operator {
         problems
@@ -330,5 +429,5 @@ fn validate_new_key(api: &Api, caller_key: &ApiKey, request: NewKeyRequest, prob
     } else if let Some(detail) = environment_error(&environment, &(api.deps.environments)()) {
         problems.add("/environment", detail);
     }
-    NewKey { name: request.name, tenant, environment, namespace, permissions }
+    NewKey { name: request.name, tenant, environment, namespace, permissions, only, expires_at: request.expires_at }
 }

@@ -15,6 +15,7 @@ use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::plural;
 use belfry_request::instant::rfc3339;
 use belfry_service::pauses::describe_pause_target;
+use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -122,6 +123,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
         checks.extend(workers_check(&api).await);
         checks.extend(configuration_check(&api).await);
         checks.extend(history_loss_check(&api).await);
+        checks.extend(keys_check(&api).await);
     }
     if verbose {
         checks.extend(api.deps.deliveries.history_status().map(history_check));
@@ -161,6 +163,12 @@ async fn history_loss_check(api: &SharedApi) -> Option<Check> {
     api.deps.deliveries.history_status()?;
     let loss = api.call_store("probe", HistoryMark::recent_loss(&api.platform.vault)).await.ok()??;
     Some(Check { name: "history_writes".into(), ok: false, detail: loss.describe().into(), took_ms: 0 })
+}
+
+/// Reports the API keys that expire soon.
+async fn keys_check(api: &SharedApi) -> Option<Check> {
+    let warning = api.call_store("list", api.key_expiries.warning().map(Ok)).await.ok()??;
+    Some(Check { name: "api_keys".into(), ok: false, detail: warning.into(), took_ms: 0 })
 }
 
 /// Reports the number of workers. Without workers nothing is sent, but the node stays ready, because accepted

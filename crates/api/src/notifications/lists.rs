@@ -148,7 +148,7 @@ pub async fn list(
     let Pager { after, limit } = NotificationPager::read(&mut params, NOT_FROM_ENDPOINT, decode_cursor);
     let query = SearchQuery { after, limit, ..filters::parse_params(&auth.caller, &mut params) };
     params.finish()?;
-    load_page(&api, query.into()).await
+    load_page(&api, &auth.caller, query.into()).await
 }
 
 /// Search notifications
@@ -170,10 +170,14 @@ pub async fn search(
 ) -> Result<Json<NotificationList>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let search = body.parse(|search: Search, problems| Some(search.validate(&api, &auth.caller, problems)))?;
-    load_page(&api, search).await
+    load_page(&api, &auth.caller, search).await
 }
 
-pub async fn load_page(api: &Api, search: NotificationSearch) -> Result<Json<NotificationList>, Problem> {
+pub async fn load_page(
+    api: &Api,
+    caller: &Caller,
+    search: NotificationSearch,
+) -> Result<Json<NotificationList>, Problem> {
     let NotificationSearch { query, address_variant_hashes, includes_addresses } = search;
     let searched_address_hash = query.address_hash.clone();
     let store = &*api.deps.deliveries;
@@ -185,8 +189,9 @@ pub async fn load_page(api: &Api, search: NotificationSearch) -> Result<Json<Not
     } else {
         api.call_store("search", search_all_spellings(store, query, &address_variant_hashes)).await?
     };
+    let policy = (api.deps.policy)();
+    page.records.retain(|record| caller.check_stored(&policy, &record.notification).is_ok());
     if let Some(owner) = owner_of_misses {
-        let policy = (api.deps.policy)();
         let endings = api.call_store("search", load_ending_context(store, &policy, &owner, &page.records)).await?;
         page.records.retain(|record| endings.is_missed(record));
     }

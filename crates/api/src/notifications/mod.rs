@@ -259,6 +259,7 @@ pub async fn read(
 ) -> Result<Json<NotificationView>, Problem> {
     let owner = auth.caller.owner();
     let record = api.call_store("read", api.deps.deliveries.read(&owner, id)).await?.ok_or_else(Problem::not_found)?;
+    auth.caller.check_stored(&(api.deps.policy)(), &record.notification)?;
     Ok(Json(NotificationView::new(&record, DetailLevel::Full, &wait_context(&api).await)))
 }
 
@@ -282,6 +283,7 @@ pub async fn read_by_delivery(
     let owner = auth.caller.owner();
     let record = api.call_store("read", api.deps.deliveries.read_by_delivery(&owner, id)).await?;
     let record = record.ok_or_else(Problem::not_found)?;
+    auth.caller.check_stored(&(api.deps.policy)(), &record.notification)?;
     Ok(Json(NotificationView::new(&record, DetailLevel::Full, &wait_context(&api).await)))
 }
 

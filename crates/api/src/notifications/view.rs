@@ -10,7 +10,7 @@ use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::delivery::{State, StateName};
 use belfry_domain::device::SkippedDevice;
-use belfry_domain::notification::{NotificationRecord, WorkflowOrigin};
+use belfry_domain::notification::{Collapse, NotificationRecord, WorkflowOrigin};
 use belfry_domain::warm_up::EffectivePace;
 use belfry_domain::{ChannelKind, Delivery, Notification, UnixMs, plural};
 use belfry_request::instant::rfc3339;
@@ -403,7 +403,7 @@ impl NotificationView {
             category: notification.category.clone(),
             workflow: notification.workflow.as_deref().map(SendingStep::from),
             group: notification.group.clone(),
-            collapse: notification.collapse.as_ref().map(|collapse| collapse.key.clone()),
+            collapse: notification.collapse.as_ref().map(|collapse| Collapse::requested_key(&collapse.key).to_owned()),
             version: notification.collapse.as_ref().and_then(|collapse| collapse.version),
             traceparent: notification.traceparent.clone(),
             metadata: notification.metadata.clone().and_then(|text| RawValue::from_string(text).ok()),

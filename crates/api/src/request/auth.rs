@@ -13,6 +13,7 @@ use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::deliveries::Owner;
 use belfry_directory::recipients::tokens::is_recipient_token;
 use belfry_request::caller::Caller;
+use belfry_request::instant::rfc3339;
 
 use crate::key_format;
 use crate::problem::{Code, Problem};
@@ -75,14 +76,26 @@ impl Api {
         if !key_format::is_well_formed(token) {
             return Err(unauthenticated_problem("The API key is malformed or contains a typo."));
         }
-        let now = self.deps.clock.monotonic();
-        if let Some(identity) = self.key_cache.get(&key_hash, now) {
-            return Ok(identity);
+        let identity = match self.key_cache.get(&key_hash, self.deps.clock.monotonic()) {
+            Some(identity) => identity,
+            None => Box::pin(self.load_identity(&key_hash)).await?,
+        };
+        match identity.key.ends_at().filter(|at| *at <= self.deps.clock.now()) {
+            Some(at) => Err(unauthenticated_problem(&format!("The API key expired at {}.", rfc3339(at)))),
+            None => Ok(identity),
         }
-        let stored_key = self.call_store("by_hash", self.deps.api_keys.find_key_by_hash(&key_hash)).await?;
+    }
+
+    async fn load_identity(&self, key_hash: &str) -> Result<Identity, Problem> {
+        let read_at = self.deps.clock.monotonic();
+        let stored_key = self.call_store("by_hash", self.deps.api_keys.find_key_by_hash(key_hash)).await?;
         let identity = stored_key.filter(|key| key.revoked_at.is_none()).map(Identity::new);
         let identity = identity.ok_or_else(|| unauthenticated_problem("The API key is unknown or revoked."))?;
-        self.key_cache.put(&identity, now);
+        self.key_cache.put(&identity, read_at);
+        // A key in use is loaded every few seconds, which is often enough.
+        if let Some(admin) = &self.admin {
+            admin.record_key_use(&identity.key);
+        }
         Ok(identity)
     }
 }
@@ -191,7 +204,11 @@ impl<P: Permission> FromRequestParts<SharedApi> for Authorized<P> {
         }
         api.check_region(key, parts)?;
         parts.extensions.insert(identity.sender.clone());
-        Ok(Self { caller: api.caller(&identity).await?, key: identity.key, limit_headers, permission: PhantomData })
+        let caller = api.caller(&identity).await?;
+        if key.only.is_some() {
+            Box::pin(api.authorize_restricted(key, &caller, parts)).await?;
+        }
+        Ok(Self { caller, key: identity.key, limit_headers, permission: PhantomData })
     }
 }
 

@@ -9,4 +9,5 @@ pub mod query;
 mod receive;
 pub mod recipient_auth;
 pub(crate) mod regions;
+pub(crate) mod restricted;
 pub mod upload;

@@ -4,6 +4,7 @@ use axum::extract::Request;
 use axum::http::Method;
 use axum::response::IntoResponse;
 use belfry_admin::users::DashboardPermission;
+use belfry_core::ports::api_keys::KeyPermission;
 use futures::FutureExt as _;
 
 use super::operations::only_method;
@@ -11,6 +12,7 @@ use crate::handler::{ApiHandler, ErasedHandler, ResponseFuture, erase};
 use crate::repeats::{Authenticate, Recording, Repeat, Replay, needs_receipt, run_once};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::regions::{Region, RegionRule};
+use crate::request::restricted::{Checked, RestrictedGrant};
 use crate::state::SharedApi;
 
 /// The metric label of requests whose route has no label of its own.
@@ -37,6 +39,7 @@ pub struct Route {
     pub(crate) is_on_every_node: bool,
     /// Set for every documented write.
     pub(crate) repeat: Option<Repeat>,
+    restricted_grant: Option<RestrictedGrant>,
     is_labelled: bool,
     has_secret_path: bool,
     handler: ErasedHandler,
@@ -53,6 +56,7 @@ impl Route {
             region: Region::Local,
             is_on_every_node: false,
             repeat: None,
+            restricted_grant: None,
             is_labelled: false,
             has_secret_path: false,
             handler,
@@ -159,6 +163,11 @@ impl Route {
         self
     }
 
+    /// Allows the restricted keys that have `permission`, within their limits.
+    pub(super) fn restricted(self, permission: KeyPermission, checked: Checked) -> Self {
+        Self { restricted_grant: Some(RestrictedGrant { permission, checked }), ..self }
+    }
+
     pub(crate) fn label(&self) -> &str {
         if self.is_labelled { &self.path } else { OTHER_LABEL }
     }
@@ -175,6 +184,9 @@ impl Route {
     pub fn run(&'static self, api: &SharedApi, mut request: Request) -> ResponseFuture {
         if matches!(self.region, Region::Tenant | Region::Recipient) && (api.deps.policy)().regions.is_enabled() {
             request.extensions_mut().insert(RegionRule { region: self.region, path_prefix: self.prefix() });
+        }
+        if let Some(grant) = self.restricted_grant {
+            request.extensions_mut().insert(grant);
         }
         if let Some(Repeat::Recorded(recording)) = &self.repeat
             && needs_receipt(&request)

@@ -2,6 +2,7 @@
 //! methods of [`Route`]. The API reference shows a tag's operations in this order.
 
 use belfry_admin::users::DashboardPermission::{Administer, Broadcast, Edit, Operate, Support, View};
+use belfry_core::ports::api_keys::KeyPermission::{Read, Send, Templates};
 use belfry_directory::slack::CALLBACK_PATH;
 
 use super::Route;
@@ -34,6 +35,7 @@ use crate::repeats::{key, key_across_resets, key_or_token};
 use crate::request::auth::{CanAdmin, CanEditTemplates, CanSend};
 use crate::request::recipient_auth::{OwnDevices, OwnInbox, OwnPreferences, OwnSlack, OwnTopics};
 use crate::request::regions::Region::{Deferred, Local, Recipient, Tenant};
+use crate::request::restricted::Checked::{Codes, EachMessage, Nothing, Template, Trigger, Workflow};
 use crate::reset;
 use crate::restore;
 use crate::schedules;
@@ -52,24 +54,28 @@ use crate::workflows::request::{
 
 operations! {
     // Notifications
-    notifications::send => Deferred, sends(), repeat(Deduplicated);
-    notifications::read => Tenant, allow(View);
-    notifications::send_batch => Deferred, sends(), repeat(Deduplicated);
-    notifications::lists::list => Tenant, query(notifications::lists::LIST_PARAMETERS), allow(View);
+    notifications::send => Deferred, sends(), repeat(Deduplicated), restricted(Send, EachMessage);
+    notifications::read => Tenant, allow(View), restricted(Read, EachMessage);
+    notifications::send_batch => Deferred, sends(), repeat(Deduplicated), restricted(Send, EachMessage);
+    notifications::lists::list => Tenant, query(notifications::lists::LIST_PARAMETERS), allow(View),
+        restricted(Read, EachMessage);
     notifications::lists::search => Tenant, allow(Support), repeat(NoEffect);
     notifications::cancel => Tenant, allow_audited(Support), recorded_then_rerun(key::<CanSend>);
     notifications::cancellations::cancel_many => Tenant, allow_audited(Operate), recorded(key::<CanSend>);
     missed::read => Local, query(missed::PARAMETERS), allow(View);
-    engagement::read => Local, query(engagement::PARAMETERS), allow(View);
+    engagement::read => Local, query(engagement::PARAMETERS), allow(View), restricted(Read, Nothing);
 
     // Workflows
     workflows::definitions::put => Local, query(workflows::definitions::PUT_PARAMS), allow_audited(Edit),
         recorded(key::<CanEditTemplates>);
-    workflows::triggers::trigger => Deferred, sends(), allow_audited(Operate), repeat(Deduplicated);
+    workflows::triggers::trigger => Deferred, sends(), allow_audited(Operate), repeat(Deduplicated),
+        restricted(Send, EachMessage);
     // The handler limits editors to their own tests.
-    workflows::events::send => Tenant, allow_audited(Edit), allow_audited(Operate), repeat(Deduplicated);
+    workflows::events::send => Tenant, allow_audited(Edit), allow_audited(Operate), repeat(Deduplicated),
+        restricted(Send, Workflow);
     // The handler limits editors to their own tests.
-    workflows::triggers::cancel => Tenant, allow_audited(Edit), allow_audited(Operate), recorded(key::<CanSend>);
+    workflows::triggers::cancel => Tenant, allow_audited(Edit), allow_audited(Operate), recorded(key::<CanSend>),
+        restricted(Send, Workflow);
     workflows::definitions::list => Local, allow(View);
     workflows::definitions::read => Local, query(workflows::definitions::READ_PARAMS), allow(View);
     workflows::definitions::remove => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
@@ -84,8 +90,8 @@ operations! {
     workflows::publishing::versions => Local, allow(View);
     promotions::preview => Local, allow(Edit), repeat(NoEffect);
     promotions::promote => Local, allow_audited(Edit), recorded(key::<CanAdmin>);
-    workflows::triggers::list => Tenant, query(TRIGGER_LIST_PARAMETERS), allow(View);
-    workflows::triggers::read => Tenant, allow(View);
+    workflows::triggers::list => Tenant, query(TRIGGER_LIST_PARAMETERS), allow(View), restricted(Read, Workflow);
+    workflows::triggers::read => Tenant, allow(View), restricted(Read, Trigger);
     workflows::triggers::read_data => Tenant, allow_audited(Operate);
     workflows::runs::list_for_trigger => Tenant, query(TRIGGER_RUN_LIST_PARAMETERS), allow(View);
     workflows::runs::list_for_recipient => Recipient, query(RUN_LIST_PARAMETERS);
@@ -96,8 +102,8 @@ operations! {
     workflows::runs::redrive => Tenant, allow_audited(Support), recorded(key::<CanAdmin>);
 
     // Login codes
-    otp::send => Deferred, sends(), repeat(Deduplicated);
-    otp::check => Tenant, repeat(Deduplicated);
+    otp::send => Deferred, sends(), repeat(Deduplicated), restricted(Send, Codes);
+    otp::check => Tenant, repeat(Deduplicated), restricted(Send, Codes);
     otp::read_status => Tenant, allow(Support), repeat(NoEffect);
     otp::unlock => Tenant, allow_audited(Support), recorded(key::<CanAdmin>);
 
@@ -204,14 +210,16 @@ operations! {
 
     // Templates
     templates::put => Local, allow_audited(Edit),
-        recorded_up_to(key::<CanEditTemplates>, templates::MAX_TEMPLATE_BODY_BYTES);
-    templates::preview::preview => Local, allow(Edit), repeat(NoEffect);
+        recorded_up_to(key::<CanEditTemplates>, templates::MAX_TEMPLATE_BODY_BYTES), restricted(Templates, Template);
+    templates::preview::preview => Local, allow(Edit), repeat(NoEffect), restricted(Templates, Nothing);
     templates::preview::send_test => Local, allow_audited(Edit), repeat(Deduplicated);
-    templates::publish => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
-    templates::list => Local, query(PAGE_PARAMETERS), allow(View);
-    templates::read => Local, query(templates::READ_PARAMS), allow(View);
-    templates::versions => Local, allow(View);
-    templates::remove => Local, query(templates::DELETE_PARAMS), allow_audited(Edit), recorded(key::<CanEditTemplates>);
+    templates::publish => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>),
+        restricted(Templates, Template);
+    templates::list => Local, query(PAGE_PARAMETERS), allow(View), restricted(Templates, Nothing);
+    templates::read => Local, query(templates::READ_PARAMS), allow(View), restricted(Templates, Nothing);
+    templates::versions => Local, allow(View), restricted(Templates, Nothing);
+    templates::remove => Local, query(templates::DELETE_PARAMS), allow_audited(Edit), recorded(key::<CanEditTemplates>),
+        restricted(Templates, Template);
 
     // Brands
     brands::put => Local, allow_audited(Edit), recorded_then_read(key::<CanEditTemplates>, brands::read);
@@ -265,10 +273,11 @@ operations! {
     // API keys
     api_keys::create => Local, allow_audited(Administer), recorded_then_rerun(key::<CanAdmin>);
     api_keys::list => Local, query(PAGE_PARAMETERS), allow(Administer);
+    api_keys::roll::roll => Local, allow_audited(Administer), recorded_then_rerun(key::<CanAdmin>);
     api_keys::revoke => Local, allow_audited(Administer), repeat(Irreversible);
 
     // Deliveries
-    notifications::read_by_delivery => Tenant, allow(View);
+    notifications::read_by_delivery => Tenant, allow(View), restricted(Read, EachMessage);
     deliveries::seen::report_seen => Tenant, repeat(Irreversible);
     deliveries::redrive => Tenant, allow_audited(Support), repeat(Deduplicated);
     deliveries::resolve => Tenant, allow_audited(Support), repeat(Deduplicated);

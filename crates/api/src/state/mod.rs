@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_admin::Admin;
+use belfry_admin::key_expiry::KeyExpiries;
 use belfry_admin::reencryption::Reencryptor;
 use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::observe::circuits::OpenCircuitsFn;
@@ -187,6 +188,7 @@ pub struct Api {
     pub directory: Arc<Directory>,
     pub features: Features,
     pub key_cache: KeyCache,
+    pub(super) key_expiries: KeyExpiries,
     pub(super) bootstrap_identity: Option<Identity>,
     /// Present if the node serves the dashboard.
     pub(super) admin: Option<Arc<Admin>>,
@@ -212,6 +214,7 @@ impl Api {
             features: Features::new(&deps.services),
             stream_budget: StreamBudget::new(deps.limits.max_streams, deps.telemetry.clone()),
             bootstrap_identity: deps.bootstrap_key.clone().map(Identity::new),
+            key_expiries: KeyExpiries::new(deps.api_keys.clone(), deps.clock.clone()),
             admin,
             deps,
             key_cache,

@@ -338,6 +338,24 @@ impl TestApp {
         TestRequest { builder: self.client.request(method, format!("http://{}{path}", self.addr)), _app: self }
     }
 
+    /// Calls the API with another key. `""` sends no idempotency key, and `null` no body.
+    pub async fn call_as(&self, api_key: &str, route: &str, idempotency_key: &str, body: &Value) -> TestResponse {
+        let (method, path) = route.split_once(' ').unwrap();
+        let mut request = self.anonymous_request(method.parse().unwrap(), path);
+        request.builder = request.builder.bearer_auth(api_key);
+        if !idempotency_key.is_empty() {
+            request = request.idempotency_key(idempotency_key);
+        }
+        if body.is_null() { request.send().await } else { request.json(body).send().await }
+    }
+
+    /// Creates a key through the API, and returns its secret and its id.
+    pub async fn new_key(&self, body: Value) -> (String, String) {
+        let response = self.call_as(&self.api_key, "POST /v1/keys", "", &body).await;
+        assert_eq!(response.status, 201, "{}", response.text);
+        ["key", "id"].map(|name| response.json()[name].as_str().unwrap().to_owned()).into()
+    }
+
     pub async fn get(&self, path: &str) -> TestResponse {
         self.request(Method::GET, path).send().await
     }
@@ -397,6 +415,9 @@ pub fn api_key_record(
         is_operator: false,
         created_at: UnixMs(0),
         revoked_at: None,
+        only: None,
+        expires_at: None,
+        retires_at: None,
     }
 }
 

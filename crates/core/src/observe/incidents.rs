@@ -29,10 +29,11 @@ pub enum IncidentKind {
     HistoryDown,
     HistoryWentBack,
     RequiredMissed,
+    ApiKeyExpiring,
 }
 
 impl IncidentKind {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::StoreUnavailable,
         Self::StoreLostWrites,
         Self::HeldAfterRestore,
@@ -51,6 +52,7 @@ impl IncidentKind {
         Self::HistoryDown,
         Self::HistoryWentBack,
         Self::RequiredMissed,
+        Self::ApiKeyExpiring,
     ];
 
     #[must_use]
@@ -74,6 +76,7 @@ impl IncidentKind {
             Self::HistoryDown => "history_down",
             Self::HistoryWentBack => "history_went_back",
             Self::RequiredMissed => "required_missed",
+            Self::ApiKeyExpiring => "api_key_expiring",
         }
     }
 

@@ -1,5 +1,7 @@
 //! Storage for API keys.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
@@ -35,6 +37,19 @@ impl KeyPermission {
     }
 }
 
+/// What a restricted key may send, read and edit. An absent list allows everything that need not be named.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct KeyLimits {
+    /// The classes that the key may use. A sensitive class must be named.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub classes: Option<BTreeSet<String>>,
+    /// The templates that the key may use. With this list, it cannot send inline content.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub templates: Option<BTreeSet<String>>,
+}
+
 /// A stored API key. The secret itself was shown once and is not stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiKey {
@@ -52,13 +67,39 @@ pub struct ApiKey {
     /// Hex SHA-256 of the whole key (random, so a plain hash is enough).
     pub hash: String,
     /// Whether the key acts for the whole installation: it creates, lists and revokes the keys of every tenant. True
-    /// for the first key and the operator's key from the environment; never for a key created over the API.
+    /// for the first key and the operator's key from the environment; over the API, only a roll creates one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "operator")]
     pub is_operator: bool,
     pub created_at: UnixMs,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked_at: Option<UnixMs>,
+    /// Present for a restricted key. Like the next two fields, it needs store format 0.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub only: Option<KeyLimits>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_at: Option<UnixMs>,
+    /// The end of the overlap, if the key was rolled. `expires_at` stays, because it gives its successors' lifetime.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retires_at: Option<UnixMs>,
+}
+
+impl ApiKey {
+    /// Returns when the key stops working, unless it is revoked before.
+    #[must_use]
+    pub fn ends_at(&self) -> Option<UnixMs> {
+        self.expires_at.into_iter().chain(self.retires_at).min()
+    }
+
+    /// Keeps the time of the first revocation.
+    pub fn revoke(&mut self, at: UnixMs) {
+        self.revoked_at.get_or_insert(at);
+    }
+
+    /// Never prolongs an overlap.
+    pub fn retire(&mut self, at: UnixMs) {
+        self.retires_at = Some(self.retires_at.map_or(at, |earlier| earlier.min(at)));
+    }
 }
 
 /// One page of keys, oldest first.
@@ -103,6 +144,8 @@ pub trait ApiKeyStore: Send + Sync + 'static {
     /// Revokes a key and returns whether it exists. A revoked key stays listed; revoking again keeps the first
     /// revocation time.
     async fn revoke(&self, id: &str, now: UnixMs) -> Result<bool, StoreError>;
+    /// Applies [`ApiKey::retire`], and returns whether the key exists.
+    async fn retire(&self, id: &str, at: UnixMs) -> Result<bool, StoreError>;
 
     /// Returns every key, oldest first.
     async fn list(&self) -> Result<Vec<ApiKey>, StoreError> {

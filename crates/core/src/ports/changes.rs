@@ -33,6 +33,7 @@ pub enum Change {
     DeviceRemoved { owner: Owner, recipient: String, device: String },
     KeyCreated(ApiKey),
     KeyRevoked { id: String, at: UnixMs },
+    KeyRetired { id: String, at: UnixMs },
     Document(DocumentCopy),
     Erased(CompletedErasure),
 }

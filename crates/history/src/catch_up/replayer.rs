@@ -82,6 +82,7 @@ impl Replayer {
             }
             Change::KeyCreated(key) => api_keys.create(key).await,
             Change::KeyRevoked { id, at } => api_keys.revoke(&id, at).await.map(drop),
+            Change::KeyRetired { id, at } => api_keys.retire(&id, at).await.map(drop),
             Change::Document(copy) => self.put_document(&copy, is_mirrored).await,
             Change::Erased(erasure) => {
                 if !self.target.replay_erasure(&erasure, is_mirrored).await? {

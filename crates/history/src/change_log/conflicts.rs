@@ -42,9 +42,10 @@ fn values_set_by(change: &Change) -> Vec<Subject> {
             add.iter().chain(remove).map(|recipient| subscription(owner, topic, recipient)[0]).collect()
         }
         Change::Muted { owner, topic, recipient, .. } => vec![mute(owner, topic, recipient)[0]],
-        // Creating a key never replaces one, and the others only delete or revoke.
+        // Creating a key never replaces one, and the others only delete, revoke or retire.
         Change::KeyCreated(_)
         | Change::KeyRevoked { .. }
+        | Change::KeyRetired { .. }
         | Change::TopicDeleted { .. }
         | Change::RecipientRemoved { .. }
         | Change::DeviceRemoved { .. }

@@ -22,6 +22,7 @@ use belfry_core::ports::outbox::{OutboxMessage, OutboxStore};
 use belfry_core::ports::provider::{CallContext, Provider, Receipt};
 use belfry_core::simulated_failures::{FailureInjector, SimulatedFailure};
 use belfry_domain::lane::OUTBOX_REF_PREFIX;
+use belfry_domain::notification::Collapse;
 use belfry_domain::outcome::{DuplicateProtection, OutcomeKind};
 use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{ChannelKind, Outcome, Reason, ReasonCode};
@@ -125,7 +126,7 @@ impl OutboxProvider {
             send_key: outgoing.send_key.to_string(),
             to: outgoing.address.0.clone(),
             message: outgoing.message.clone(),
-            collapse: outgoing.collapse_key.clone(),
+            collapse: outgoing.collapse_key.as_deref().map(|key| Collapse::requested_key(key).to_owned()),
         };
         // The call is committed and the store did not respond, so the message may have been stored.
         self.store.add(message, self.max_messages).await.map_err(|_| unknown_outcome(ReasonCode::CutAfter))

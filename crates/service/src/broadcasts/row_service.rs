@@ -77,6 +77,7 @@ pub(super) fn broadcast_caller(broadcast: &Broadcast) -> Caller {
         environment: broadcast.environment.clone(),
         namespace: String::new(),
         key_id: broadcast.created_by.clone(),
+        only: None,
     }
 }
 

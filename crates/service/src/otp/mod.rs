@@ -115,6 +115,11 @@ impl OtpService {
         node: &Node<'_>,
     ) -> Result<AcceptOutcome, SendCodeError> {
         let request = CodeRequest::parse(node).map_err(validation_error)?;
+        let policy = (self.platform.policy)();
+        let template_name = find_template_name(node.source()).unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned());
+        caller
+            .check_message(&policy, CODE_CLASS, Some(&template_name))
+            .map_err(|problem| validation_error(vec![problem]))?;
         let (id, request_fingerprint) =
             (derive_notification_id(caller, &arrival.key, None), fingerprint(&self.platform.secret, node, None));
         if let Some(outcome) = self.intake.respond_if_duplicate(caller, id, &request_fingerprint).await? {
@@ -122,9 +127,8 @@ impl OtpService {
         }
         let recipients = self.loader.load_stored_recipients(caller, [request.scope.recipient.clone()].into()).await?;
         let brands = &self.loader.load_brands(caller, find_brand_id(node.source()).into_iter().collect()).await?;
-        let template_name = find_template_name(node.source()).unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned());
         let templates = &self.loader.load_templates(&caller.owner(), [template_name].into()).await?;
-        let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
+        let now = self.platform.clock.now();
         let fallback = request.fallback_escalation(&policy);
         let request_context = RequestContext { caller, recipients: &recipients, brands, templates };
         let context = self.intake.validation_context(&policy, request_context, now);

@@ -31,7 +31,7 @@ impl PrivacyService {
         let Owner { tenant, environment } = owner.clone();
         let mut step = ErasureStep {
             privacy: self,
-            caller: &Caller { tenant, environment, namespace, key_id },
+            caller: &Caller { tenant, environment, namespace, key_id, only: None },
             owner,
             subject: &DataSubject { recipient, addresses: Vec::new() },
             address_hashes: AddressHashes::new(requested_hashes, profile_hashes),

@@ -241,6 +241,7 @@ fn schedule_caller(schedule: &Schedule) -> Caller {
         environment: schedule.environment.clone(),
         namespace: String::new(),
         key_id: schedule.changed_by.clone(),
+        only: None,
     }
 }
 

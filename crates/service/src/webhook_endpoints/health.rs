@@ -134,7 +134,8 @@ impl WebhookEndpointService {
         let Ok(node) = belfry_request::json::parse(request.as_bytes()) else { return Ok(()) };
         let Owner { tenant, environment } = owner.clone();
         // The space marks an internal namespace; no API key's namespace has one.
-        let caller = Caller { tenant, environment, namespace: "disabled endpoints".into(), key_id: "belfry".into() };
+        let caller =
+            Caller { tenant, environment, namespace: "disabled endpoints".into(), key_id: "belfry".into(), only: None };
         let arrival = Arrival {
             key: format!("{}/{}", endpoint.generation, endpoint.health.reset_at.0),
             via: EntryPoint::Http,

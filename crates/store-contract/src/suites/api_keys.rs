@@ -1,6 +1,6 @@
 //! Contract tests for [`belfry_core::ports::api_keys::ApiKeyStore`].
 
-use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore};
+use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore, KeyLimits};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::UnixMs;
 
@@ -15,6 +15,7 @@ on_every_store!(
     key_paging_works_with_and_without_a_tenant_filter,
     each_owner_of_a_key_is_listed_once,
     a_revoked_key_stays_listed_with_its_first_revocation_time,
+    a_retired_key_keeps_its_limits_and_its_earliest_end,
 );
 
 async fn create_key(h: &Harness, key: &ApiKey) {
@@ -49,6 +50,18 @@ async fn keys_are_listed_oldest_first(h: Harness) {
         create_key(&h, &api_key(n)).await;
     }
     assert_eq!(list_keys(&h).await, [api_key(1), api_key(2), api_key(3)]);
+}
+
+async fn a_retired_key_keeps_its_limits_and_its_earliest_end(h: Harness) {
+    let only = KeyLimits { classes: Some(["marketing".into()].into()), templates: None };
+    let key = ApiKey { only: Some(only), expires_at: Some(UnixMs(20)), ..api_key(1) };
+    create_key(&h, &key).await;
+    for (at, expected) in [(9, 9), (12, 9), (7, 7)] {
+        assert!(h.store.retire(&key.id, UnixMs(at)).await.unwrap());
+        let retired = ApiKey { retires_at: Some(UnixMs(expected)), ..key.clone() };
+        assert_eq!(h.store.find_key_by_hash(&key.hash).await.unwrap(), Some(retired));
+    }
+    assert!(!h.store.retire("key_absent", UnixMs(7)).await.unwrap());
 }
 
 async fn a_revoked_key_stays_listed_with_its_first_revocation_time(h: Harness) {

@@ -27,6 +27,7 @@ use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
+use belfry_request::key_limits::is_forbidden;
 use belfry_request::warnings::Warnings;
 use belfry_sandbox::{Purpose, Requester};
 use belfry_service::workflows::TriggerTarget;
@@ -153,6 +154,9 @@ impl Triggers {
                 Some(receipt) => return Ok(TriggerOutcome::Created(receipt)),
                 None => None,
             },
+            Err(TriggerOutcome::Refused(problems)) if is_forbidden(&problems) => {
+                return Ok(TriggerOutcome::Refused(problems));
+            }
             Err(refusal) => Some(refusal),
         };
         let outcome = self.compare_with_stored(caller, arrival, &request_fingerprint).await?.or(refusal);
@@ -234,6 +238,9 @@ impl Triggers {
     ) -> Result<Option<TriggerOutcome>> {
         let id = arrival.id;
         let Some(stored) = self.trigger_records.load_trigger(&caller.owner(), id).await? else { return Ok(None) };
+        if let Err(problem) = caller.check_workflow(&(self.policy)(), &stored.workflow) {
+            return Ok(Some(TriggerOutcome::Refused(vec![problem])));
+        }
         self.deliveries.wait_until_durable_for(&[id.0]).await?;
         let is_same_request = stored.content.target == arrival.target.path()
             && stored.content.fingerprint.request_hash == request_fingerprint.request_hash;
@@ -277,6 +284,9 @@ impl Triggers {
             Err(problems) => return Ok(Err(category_refusal(problems, arrival.target))),
         };
         let workflow = with_classes(workflow, &categories);
+        if let Err(problem) = self.check_request_limits(caller, &workflow, &request) {
+            return Ok(Err(TriggerOutcome::Refused(vec![problem])));
+        }
         let attachments = request.attachments.take().map(|json| self.attachments.new_attachments(json, &workflow));
         let attachments = match attachments.transpose() {
             Ok(attachments) => attachments,

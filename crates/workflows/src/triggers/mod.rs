@@ -13,6 +13,7 @@ mod event_cancellations;
 pub(crate) mod expiry;
 pub(crate) mod fan_out;
 mod guests;
+mod key_limits;
 pub(crate) mod labels;
 pub(crate) mod lost_triggers;
 pub(crate) mod people;

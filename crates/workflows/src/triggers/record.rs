@@ -278,6 +278,7 @@ impl Trigger {
             environment: self.state.environment.clone(),
             namespace: String::new(),
             key_id: self.content.requested_by.clone(),
+            only: None,
         }
     }
 

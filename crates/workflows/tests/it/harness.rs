@@ -199,7 +199,13 @@ pub async fn run_workers_for(duration: Duration) {
 }
 
 pub fn caller() -> Caller {
-    Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() }
+    Caller {
+        tenant: "acme".into(),
+        environment: "live".into(),
+        namespace: "main".into(),
+        key_id: "key_1".into(),
+        only: None,
+    }
 }
 
 pub fn owner() -> Owner {

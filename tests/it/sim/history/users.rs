@@ -38,7 +38,7 @@ pub fn is_to_erased_person(intent: &Intent) -> bool {
 
 fn operator() -> Caller {
     let (tenant, environment) = (owner().tenant, owner().environment);
-    Caller { tenant, environment, namespace: "main".into(), key_id: "key_000000000000".into() }
+    Caller { tenant, environment, namespace: "main".into(), key_id: "key_000000000000".into(), only: None }
 }
 
 async fn sleep_randomly(run: &SimRun, max_ms: u64) {

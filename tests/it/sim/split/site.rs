@@ -157,6 +157,7 @@ impl Node {
             environment: "live".into(),
             namespace: "main".into(),
             key_id: "key_1".into(),
+            only: None,
         };
         let id = TriggerId::from_idempotency_key("acme", "live", "main", key);
         let arrival = TriggerArrival { id, target: TriggerTarget::Workflow(WORKFLOW), traceparent: None };

@@ -368,7 +368,8 @@ async fn submit_trigger(
     trigger: PlannedTrigger,
 ) -> Option<TriggerReceipt> {
     let id = TriggerId::from_idempotency_key("acme", "live", &namespace, &trigger.key);
-    let caller = Caller { tenant: "acme".into(), environment: "live".into(), namespace, key_id: "key_1".into() };
+    let caller =
+        Caller { tenant: "acme".into(), environment: "live".into(), namespace, key_id: "key_1".into(), only: None };
     let arrival = TriggerArrival { id, target: TriggerTarget::Workflow(trigger.kind.name()), traceparent: None };
     let body = trigger.body().to_string();
     match service.triggers.trigger(&caller, &arrival, &parse(body.as_bytes()).unwrap()).await.ok()? {

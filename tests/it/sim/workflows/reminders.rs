@@ -53,8 +53,13 @@ fn triggers(times: &[u64]) -> Vec<PlannedTrigger> {
 
 pub(super) async fn send_event(cluster: &WorkflowCluster, event: &str, recipient: &str) {
     let send = |services: NodeServices, body: String| async move {
-        let caller =
-            Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "k".into() };
+        let caller = Caller {
+            tenant: "acme".into(),
+            environment: "live".into(),
+            namespace: "main".into(),
+            key_id: "k".into(),
+            only: None,
+        };
         let node = parse(body.as_bytes()).unwrap();
         services.main.waits.send_event(&caller, &body, &EventRequest::parse("comment", &node).unwrap()).await.ok()
     };

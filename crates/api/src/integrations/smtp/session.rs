@@ -247,6 +247,7 @@ impl Session {
         };
         let Some(password) = password else { return Ok("501 5.5.2 Cannot decode the credentials as base64") };
         let refusal_reply = match self.api.authenticate_token(&password).await {
+            Ok(identity) if identity.key.only.is_some() => "535 5.7.8 A restricted API key cannot send over SMTP",
             Ok(identity) if identity.key.permissions.contains(&KeyPermission::Send) => {
                 self.api_key = Some(password.into());
                 self.sender = identity.sender;

@@ -20,7 +20,13 @@ use crate::sim::bugs::Bug;
 use crate::sim::scenario::owner;
 
 pub fn caller() -> Caller {
-    Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() }
+    Caller {
+        tenant: "acme".into(),
+        environment: "live".into(),
+        namespace: "main".into(),
+        key_id: "key_1".into(),
+        only: None,
+    }
 }
 
 fn arrival(key: &str) -> Arrival {

@@ -97,6 +97,7 @@ impl Script {
                 environment: "live".into(),
                 namespace: "main".into(),
                 key_id: "key_1".into(),
+                only: None,
             };
             let body = parse(body.as_bytes()).unwrap();
             services.main.waits.send_event(&caller, &key, &EventRequest::parse("comment", &body).unwrap()).await.ok()

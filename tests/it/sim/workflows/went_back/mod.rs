@@ -89,6 +89,7 @@ async fn act(node: NodeServices, store: Arc<SqliteStore>, name: &str) -> Option<
                 environment: "live".into(),
                 namespace: "main".into(),
                 key_id: "key_1".into(),
+                only: None,
             };
             let body = json!({"event": "paid", "recipient": name}).to_string();
             let body = parse(body.as_bytes()).unwrap();
