@@ -147,6 +147,7 @@ impl AppComponents {
             digests: self.stores.digests.clone(),
             recipients: self.stores.recipients.clone(),
             vault: self.vault.clone(),
+            secret: services.platform.secret.clone(),
             clock: self.clock.clone(),
             rng: Arc::new(SystemRng),
             telemetry: self.recorder.clone(),

@@ -2,6 +2,7 @@
 //! fallible operation returns a [`StoreError`].
 
 pub mod alerts;
+pub mod audited_recipients;
 pub mod backlog;
 pub mod clients;
 pub mod content;
@@ -36,6 +37,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::RenderedContent;
 use belfry_core::observe::TelemetrySink;
@@ -106,6 +108,7 @@ pub struct AdminDeps {
     pub digests: Arc<dyn DigestStore>,
     pub recipients: Arc<dyn RecipientStore>,
     pub vault: Arc<Vault>,
+    pub secret: Secret,
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
     pub telemetry: Arc<dyn TelemetrySink>,

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use belfry_core::crypto::vault::Document;
-use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::crypto::vault::{Document, Vault};
+use belfry_core::ports::clock::{MonotonicTime, Rng};
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::timeout::with_store_timeout;
 use belfry_domain::{Key, UnixMs};
@@ -85,7 +85,7 @@ pub enum LogKind {
 }
 
 impl LogKind {
-    fn list_key(self) -> Key {
+    pub(super) fn list_key(self) -> Key {
         document_key(
             "log",
             match self {
@@ -129,6 +129,19 @@ pub struct LogLine {
     nonce: u32,
 }
 
+impl LogLine {
+    #[must_use]
+    pub fn new(at: UnixMs, rng: &dyn Rng, actor: &str, action: &str, reason: &str) -> Self {
+        let [actor, action, reason] = [actor, action, reason].map(|text| text.chars().take(1_000).collect());
+        Self { at, actor, action, reason, status: None, nonce: rng.next_u64() as u32 }
+    }
+
+    /// Stores the line as it is. Writing the same line again overwrites the first copy.
+    pub async fn store(&self, vault: &Vault, kind: LogKind) -> Result<()> {
+        vault.update(kind.entry_key(self.at, self.nonce), |stored| *stored = Some(self.clone())).await
+    }
+}
+
 impl Document for LogLine {
     fn retain_until(&self) -> Option<UnixMs> {
         None
@@ -138,20 +151,12 @@ impl Document for LogLine {
 impl Admin {
     #[must_use]
     pub fn new_log_line(&self, actor: &str, action: &str, reason: &str) -> LogLine {
-        let [actor, action, reason] = [actor, action, reason].map(|text| text.chars().take(1_000).collect());
-        LogLine {
-            at: self.deps.clock.now(),
-            actor,
-            action,
-            reason,
-            status: None,
-            nonce: self.deps.rng.next_u64() as u32,
-        }
+        LogLine::new(self.deps.clock.now(), &*self.deps.rng, actor, action, reason)
     }
 
-    /// Stores a log line. Writing the same line again overwrites the first copy.
+    /// Stores a log line without recipients' ids.
     pub async fn write_log(&self, kind: LogKind, line: &LogLine) -> Result<()> {
-        self.deps.vault.update(kind.entry_key(line.at, line.nonce), |stored| *stored = Some(line.clone())).await
+        LogLine { action: self.conceal_recipients(&line.action), ..line.clone() }.store(&self.deps.vault, kind).await
     }
 
     /// Records a denial in the audit log, on a best-effort basis: the request is denied even if this fails. Returns

@@ -1,5 +1,6 @@
 //! Writes the actions of API keys to the audit log, for the routes that change templates, brands, categories and
-//! workflows. The session middleware does the same for dashboard users. Both use [`PendingAudit`].
+//! workflows. The dashboard's middleware does the same for its users, and for the routes that `audit_keys` marks. Both
+//! use [`PendingAudit`].
 
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
@@ -54,6 +55,10 @@ impl<'a> PendingAudit<'a> {
 /// what the handler sets into its own audit entry.
 #[derive(Clone, Default)]
 pub struct AuditSummary(pub Arc<OnceLock<String>>);
+
+/// A response's extension that names what the request has created, for its audit entry.
+#[derive(Clone)]
+pub struct CreatedId(pub String);
 
 /// The error for a field with which a dashboard user would choose who gets a test.
 pub const OWN_TESTS_ONLY: &str = "must be omitted: a dashboard user can send a test only to themselves";

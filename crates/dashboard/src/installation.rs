@@ -27,6 +27,12 @@ request! {
     struct Annotation {
         why: Option<String> = text(300).required(),
     }
+
+    /// It is a body, because what is searched for must not appear in a URL.
+    struct LogSearch {
+        find: Option<String> = text(255).required(),
+        cursor: Option<String> = text(64),
+    }
 }
 
 pub(crate) async fn stream_overview(State(api): State<SharedApi>, admin: AdminExtension) -> impl IntoResponse {
@@ -85,6 +91,14 @@ async fn read_log_page(api: &SharedApi, admin: &Admin, kind: LogKind, RawQuery(q
 /// Returns a page of the audit log.
 pub(crate) async fn audit(State(api): State<SharedApi>, admin: AdminExtension, query: RawQuery) -> JsonResult {
     read_log_page(&api, &admin, LogKind::Audit, query).await
+}
+
+/// Returns a page of the audit entries about a recipient.
+pub(crate) async fn search_audit(State(api): State<SharedApi>, admin: AdminExtension, request: Request) -> JsonResult {
+    let (id, cursor) = api.parse_fields(request, |LogSearch { find, cursor }, _| Some((find?, cursor))).await?;
+    let page = admin.find_audit_entries(&id, cursor.and_then(|cursor| cursor.parse().ok()));
+    let (lines, next_key) = api.call_store("audit", page).await?;
+    Ok(Json(json!({"data": lines, "next_cursor": next_key.map(|key| key.to_string())})))
 }
 
 pub(crate) async fn rejected_requests(

@@ -3,6 +3,7 @@
 mod activity;
 mod assets;
 mod audiences;
+mod audit;
 mod block;
 mod broadcasts;
 mod cookies;

@@ -44,7 +44,7 @@ pub(crate) async fn save(
         return Err(invalid("/profile/sequence", detail));
     }
     // A patch prints the names of its fields, without their values.
-    audit_summary.get_or_init(|| format!("recipient={id:?} is_new={is_new} fields={patch:?}"));
+    audit_summary.get_or_init(|| format!("recipient={} is_new={is_new} fields={patch:?}", serde_json::json!(id)));
     api.check_recipient_region(&auth.caller, &id)?;
     let owner = auth.caller.owner();
     let is_stored = api.call_store("recipient", api.directory.recipients.get_recipient(&owner, &id)).await?.is_some();

@@ -48,6 +48,7 @@ fn session_routes() -> Vec<Route> {
         Route::get("/admin/api/support-access", support_access::read).allow(Administer),
         Route::post("/admin/api/support-access", support_access::update).allow_audited(Administer),
         Route::get("/admin/api/audit", installation::audit).allow(Administer),
+        Route::post("/admin/api/audit", installation::search_audit).allow(Administer),
         Route::get("/admin/api/live", installation::stream_overview).allow(View),
         Route::get("/admin/api/history/{id}", installation::history).allow(View),
         Route::get("/admin/api/guarantees", async || Json(include_str!("../../../docs/guarantees.md"))).allow(View),

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
@@ -10,71 +9,19 @@ use axum::response::{IntoResponse, Response};
 use belfry_admin::Admin;
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
-use belfry_api::broadcasts::MAX_CREATE_BYTES;
-use belfry_api::key_audit::{AuditSummary, PendingAudit};
 use belfry_api::key_format;
 use belfry_api::problem::{Code, Problem};
-use belfry_api::request::body::{MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES};
 use belfry_api::routes::Route;
 use belfry_api::state::SharedApi;
 use belfry_api::state::body_budget::BodySender;
-use belfry_api::templates::MAX_TEMPLATE_BODY_BYTES;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
-use belfry_core::text;
-use belfry_domain::{ChannelKind, UnixMs};
-use belfry_request::address;
+use belfry_domain::UnixMs;
 use belfry_request::caller::DASHBOARD_USER_PREFIX;
-use serde_json::Value;
 
+use crate::audit::{Actor, run_audited, run_for_key};
 use crate::masking;
 
 pub(crate) const SESSION_COOKIE: &str = "belfry_session=";
-/// Request fields whose values are written to the audit log. None is a secret, and none is a recipient's address unless
-/// a caller uses addresses as recipient ids.
-const AUDITED_FIELDS: &[&str] = &[
-    "what",
-    "name",
-    "tenant",
-    "environment",
-    "role",
-    "can",
-    "forced",
-    "dry_run",
-    "filter",
-    "group",
-    "template",
-    "version",
-    "class",
-    "kind",
-    "source",
-    "include",
-    "canary",
-    "notification",
-    "purpose",
-    "channel",
-    "rate",
-    "asked_by",
-    "deliveries",
-    "recipient",
-    "hop",
-    "to",
-    "brand",
-    "category",
-    "workspace",
-    "frequencies",
-    "revision",
-    "event",
-    "from",
-    "brands",
-    "workflows",
-    "unconfirmed",
-    "reveal",
-    "edit_profiles",
-    "starts_at",
-];
-/// Fields that hold only settings, and are written to the audit log whole.
-const SETTINGS_FIELDS: &[&str] =
-    &["every", "categories", "frequency", "quiet_hours", "unset", "row_only", "class_enabled", "defaults", "track"];
 
 fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
@@ -114,7 +61,11 @@ pub(crate) async fn session_middleware(
             .into_response();
     }
     let method = request.method().clone();
-    let response = route.run(&api, request).await;
+    let response = if route.audits_keys() {
+        Box::pin(run_for_key(&api, &admin, route, request)).await.into_response()
+    } else {
+        route.run(&api, request).await
+    };
     let Some(bearer) = bearer else { return response };
     if route.is_send {
         record_send_outcome(&admin, path, &bearer, &response);
@@ -213,26 +164,14 @@ async fn handle_session_request(
             return Err(Problem::new(Code::Forbidden, reason));
         }
     };
-    let owner = format!("{}/{}", key.tenant, key.environment);
-    parts.extensions.insert(key);
+    parts.extensions.insert(key.clone());
     parts.extensions.insert(session.clone());
     let Some(reason) = reason else {
         return mask_for(&session, route, route.run(api, Request::from_parts(parts, body)).await).await;
     };
     parts.extensions.insert(BodySender::Key(session.name.as_str().into()));
-    let (summary, body) = summarize_body(api, &route.path, &mut parts, body).await?;
-    let action = format!("{} {} in {owner}", parts.method, parts.uri.path());
-    let audit_entry = admin.new_log_line(&session.name, &format!("{action}{summary}"), &reason);
-    let mut audit = PendingAudit::begin(api, admin, audit_entry).await?;
-    let handler_summary = AuditSummary::default();
-    parts.extensions.insert(handler_summary.clone());
-    let response = route.run(api, Request::from_parts(parts, body)).await;
-    if let Some(changes) = handler_summary.0.get() {
-        audit.set_action(&format!("{action} {changes}"));
-    }
-    let status = response.status();
-    audit.finish(status).await;
-    mask_for(&session, route, response).await
+    let actor = Actor { name: &session.name, key: &key, reason: &reason };
+    mask_for(&session, route, run_audited(api, admin, actor, route, Request::from_parts(parts, body)).await?).await
 }
 
 async fn mask_for(session: &Session, route: &Route, response: Response) -> Result<Response, Problem> {
@@ -241,53 +180,6 @@ async fn mask_for(session: &Session, route: &Route, response: Response) -> Resul
     } else {
         masking::mask_response(response).await
     }
-}
-
-/// Returns a request's fields for the audit log, and the body to pass on to the handler.
-async fn summarize_body(
-    api: &SharedApi,
-    route: &str,
-    parts: &mut Parts,
-    body: Body,
-) -> Result<(String, Body), Problem> {
-    let max_bytes = match route {
-        // A file's rows do not belong in the audit log.
-        "/v1/broadcasts/{id}/audience" | "/admin/api/import" => return Ok((String::new(), body)),
-        "/v1/broadcasts" => MAX_CREATE_BYTES,
-        _ if route.starts_with("/v1/templates/") => MAX_TEMPLATE_BODY_BYTES,
-        _ if route.starts_with("/v1/workflows/") => MAX_BODY_BYTES,
-        _ => MAX_SMALL_BODY_BYTES,
-    };
-    let body = api.any_body(Request::from_parts(parts.clone(), body), max_bytes).await?.bytes.to_vec();
-    // The handler gets the body already decompressed.
-    parts.headers.remove(header::CONTENT_ENCODING);
-    // Decode the body as the handler does, so that no text encoding can hide an action's fields from the audit log.
-    let fields = text::decode(&body).ok().and_then(|text| serde_json::from_str::<Value>(&text).ok());
-    Ok((fields.map(audit_summary).unwrap_or_default(), Body::from(body)))
-}
-
-/// Returns the mask of an email address or phone number. Any other address may be a secret.
-fn mask_address(text: &str) -> Option<String> {
-    let email = address::parse_mailbox(text.trim()).map(|mailbox| address::mask(ChannelKind::Email, &mailbox.email));
-    email.or_else(|_| address::parse_phone(text).map(|number| address::mask(ChannelKind::Sms, &number))).ok()
-}
-
-/// Formats a JSON body as `name=value` pairs. Values of fields outside [`AUDITED_FIELDS`] are redacted.
-fn audit_summary(body: Value) -> String {
-    let Value::Object(members) = body else { return format!("={body}") };
-    let format_member = |(name, value): (String, Value)| {
-        if SETTINGS_FIELDS.contains(&name.as_str()) {
-            return format!(" {name}={value}");
-        }
-        if let Some(masked) = value.as_str().filter(|_| name == "address" || name == "to").and_then(mask_address) {
-            return format!(" {name}={masked}");
-        }
-        format!(" {name}{}", if AUDITED_FIELDS.contains(&name.as_str()) { audit_summary(value) } else { "=…".into() })
-    };
-    let mut members: Vec<_> = members.into_iter().filter(|(name, _)| name != "why").collect();
-    // Settings come last, so that a truncated entry still says whose they are.
-    members.sort_by_key(|(name, _)| SETTINGS_FIELDS.contains(&name.as_str()));
-    members.into_iter().map(format_member).collect()
 }
 
 /// Builds the API key that a session acts with. It has all permissions, because the route allowlist has already

@@ -2,13 +2,16 @@
 
 use std::path::Path;
 
+use belfry_admin::logs::{LogKind, LogLine};
 use belfry_api::api_keys::roll::REVOKED_MESSAGE;
 use belfry_api::api_keys::{ApiKeyList, CreatedKey, KeyView, format_blocked_message};
 use belfry_api::key_format::{INVALID_SAME_AS_MESSAGE, KEY_EXISTS_MESSAGE, NewKey, RANDOM_BYTES, extract_random_bytes};
 use belfry_cli::exit::{CommandError, Exit};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::system::{SystemClock, SystemRng};
+use serde_json::json;
 
 use super::view::{print_created_key, print_key_list, print_revoked_key, print_rolled_key};
 use super::{KeysCommand, RollKeyArgs, flag_for_pointer, import_error, read_imported_key, validate_key_id};
@@ -40,7 +43,7 @@ pub(super) async fn run(
             if new_key.needs_current_format() {
                 keys.raise_format().await?;
             }
-            let created = keys.create(new_key, false, args.same_as.as_deref()).await?;
+            let created = keys.create(new_key, None, args.same_as.as_deref()).await?;
             print_created_key(context, &created, Some(config))
         }
         KeysCommand::Roll(args) => print_rolled_key(context, &keys.roll(args).await?, args, Some(config)),
@@ -52,7 +55,8 @@ pub(super) async fn run(
         }
         KeysCommand::Revoke { id, .. } => {
             let key = keys.find(id).await?;
-            stores.api_keys.revoke(id, SystemClock.now()).await.map_err(map_store_error)?;
+            let revocation = stores.api_keys.revoke(id, SystemClock.now());
+            keys.audited(&format!("DELETE /v1/keys/{id}"), &key, "", revocation).await?;
             print_revoked_key(context, &KeyView::new(&keys.find(id).await?), key.revoked_at.is_some())
         }
     }
@@ -75,20 +79,47 @@ impl StoredKeys<'_> {
         result.map_err(|blocker| CommandError::new(Exit::Failed, format_blocked_message(blocker)))
     }
 
-    async fn create(&self, new_key: NewKey, is_operator: bool, import_path: Option<&Path>) -> Result<CreatedKey> {
+    async fn create(&self, new_key: NewKey, rolled: Option<&ApiKey>, import_path: Option<&Path>) -> Result<CreatedKey> {
         let key_bytes = match read_imported_key(import_path)? {
             Some(imported_key) => extract_random_bytes(&imported_key, &new_key.environment)
                 .ok_or_else(|| import_error(INVALID_SAME_AS_MESSAGE))?,
             None => random_key_bytes(),
         };
         let (secret, key) = new_key.generate(key_bytes, SystemClock.now());
-        let key = ApiKey { is_operator, ..key };
+        let key = ApiKey { is_operator: rolled.is_some_and(|old_key| old_key.is_operator), ..key };
         if self.stores.api_keys.find_key_by_hash(&key.hash).await.map_err(map_store_error)?.is_some() {
             return Err(import_error(KEY_EXISTS_MESSAGE));
         }
-        let about = KeyView::new(&key);
-        self.stores.api_keys.create(key).await.map_err(map_store_error)?;
-        Ok(CreatedKey { key: secret, about })
+        let route = rolled.map_or("POST /v1/keys".to_owned(), |old_key| format!("POST /v1/keys/{}/roll", old_key.id));
+        let fields = format!(
+            " created={} name={} can={} only={}",
+            json!(key.id),
+            json!(key.name),
+            json!(key.permissions),
+            json!(key.only)
+        );
+        self.audited(&route, &key, &fields, self.stores.api_keys.create(key.clone())).await?;
+        Ok(CreatedKey { key: secret, about: KeyView::new(&key) })
+    }
+
+    /// Writes the audit entry that the API's `route` would, and then makes the change.
+    async fn audited<T>(
+        &self,
+        route: &str,
+        key: &ApiKey,
+        fields: &str,
+        change: impl Future<Output = std::result::Result<T, StoreError>>,
+    ) -> Result<()> {
+        let vault = open_vault(self.config, self.stores).await.map_err(map_store_error)?;
+        let action = format!("{route} in {}/{}{fields}", key.tenant, key.environment);
+        let mut entry =
+            LogLine::new(SystemClock.now(), &SystemRng, "the command line", &action, "Direct access to the store.");
+        entry.store(&vault, LogKind::Audit).await.map_err(map_store_error)?;
+        change.await.map_err(map_store_error)?;
+        entry.status = Some(200);
+        // A new key must be shown even if this write fails.
+        entry.store(&vault, LogKind::Audit).await.ok();
+        Ok(())
     }
 
     async fn roll(&self, args: &RollKeyArgs) -> Result<CreatedKey> {
@@ -99,7 +130,7 @@ impl StoredKeys<'_> {
         let new_key = NewKey::successor_of(&old_key, args.expires, SystemClock.now());
         check(&new_key, |_| true)?;
         self.raise_format().await?;
-        let created = self.create(new_key, old_key.is_operator, args.same_as.as_deref()).await?;
+        let created = self.create(new_key, Some(&old_key), args.same_as.as_deref()).await?;
         self.stores.api_keys.retire(&args.id, SystemClock.now().plus(args.overlap)).await.map_err(map_store_error)?;
         Ok(created)
     }

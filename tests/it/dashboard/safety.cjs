@@ -95,7 +95,7 @@ async function roles({ url, link, api, send, twice, until, KEY, PASSWORD }) {
 
   await ask("POST /v1/codes/unlock", all.support, { recipient: "cy", purpose: "login" });
   const written = await audit();
-  assert.match(written, /^support\|POST \/v1\/codes\/unlock .*recipient="cy"/m);
+  assert.match(written, /^support\|POST \/v1\/codes\/unlock .*recipient="#[0-9a-f]{12}"/m);
   assert.match(written, /^viewer\|POST \/v1\/pauses\|Denied: Your role.*\|403$/m);
   assert.match(written, /^ada@shop.test\|POST \/admin\/api\/reload\|Denied: The Belfry-Csrf header/m);
   assert.match(written, /^viewer\|GET \/v1\/inbox\/\{recipient\}\|/m);

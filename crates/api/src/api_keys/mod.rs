@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use crate::key_format::{self, LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
-use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use belfry_admin::key_use::read_last_uses;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
@@ -31,6 +31,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::annotations::{KeyProblems, ListProblems, ReadProblems};
+use crate::key_audit::CreatedId;
 use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
 use crate::problem::{Code, Problem};
 use crate::repeats::RequestAttempt;
@@ -332,7 +333,8 @@ async fn store_key(api: &Api, secret: String, key: ApiKey) -> Result<Response, P
     api.key_expiries.forget();
     let view =
         KeyView::new(&api.call_store("by_hash", api.deps.api_keys.find_key_by_hash(&key.hash)).await?.unwrap_or(key));
-    Ok((StatusCode::CREATED, Json(CreatedKey { key: secret, about: view })).into_response())
+    Ok((StatusCode::CREATED, Extension(CreatedId(view.id.clone())), Json(CreatedKey { key: secret, about: view }))
+        .into_response())
 }
 
 async fn find_managed_key(api: &Api, caller_key: &ApiKey, id: &str) -> Result<ApiKey, Problem> {

@@ -14,6 +14,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_directory::recipients::tokens::is_recipient_token;
 use belfry_request::caller::Caller;
 use belfry_request::instant::rfc3339;
+use futures::future::BoxFuture;
 
 use crate::key_format;
 use crate::problem::{Code, Problem};
@@ -210,6 +211,14 @@ impl<P: Permission> FromRequestParts<SharedApi> for Authorized<P> {
         }
         Ok(Self { caller, key: identity.key, limit_headers, permission: PhantomData })
     }
+}
+
+type KeyAuthorization<'a> = BoxFuture<'a, Result<Arc<ApiKey>, Problem>>;
+pub(crate) type AuthorizeKey = for<'a> fn(&'a mut Parts, &'a SharedApi) -> KeyAuthorization<'a>;
+
+/// Makes the handler's own check ahead of it.
+pub(crate) fn with<'a, P: Permission>(parts: &'a mut Parts, api: &'a SharedApi) -> KeyAuthorization<'a> {
+    Box::pin(async move { Ok(Authorized::<P>::from_request_parts(parts, api).await?.key) })
 }
 
 /// Returns the API key given as the password of `Authorization: Basic`, the only scheme that some integration clients

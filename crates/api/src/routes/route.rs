@@ -1,15 +1,21 @@
 //! A route: its handler, and what the middleware needs to know about it.
 
+use std::sync::Arc;
+
 use axum::extract::Request;
 use axum::http::Method;
+use axum::http::request::Parts;
 use axum::response::IntoResponse;
 use belfry_admin::users::DashboardPermission;
-use belfry_core::ports::api_keys::KeyPermission;
+use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
+use belfry_directory::recipients::tokens::is_recipient_token;
 use futures::FutureExt as _;
 
 use super::operations::only_method;
 use crate::handler::{ApiHandler, ErasedHandler, ResponseFuture, erase};
+use crate::problem::Problem;
 use crate::repeats::{Authenticate, Recording, Repeat, Replay, needs_receipt, run_once};
+use crate::request::auth::{AuthorizeKey, bearer_token};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::regions::{Region, RegionRule};
 use crate::request::restricted::{Checked, RestrictedGrant};
@@ -40,6 +46,7 @@ pub struct Route {
     /// Set for every documented write.
     pub(crate) repeat: Option<Repeat>,
     restricted_grant: Option<RestrictedGrant>,
+    key_audit: Option<AuthorizeKey>,
     is_labelled: bool,
     has_secret_path: bool,
     handler: ErasedHandler,
@@ -57,6 +64,7 @@ impl Route {
             is_on_every_node: false,
             repeat: None,
             restricted_grant: None,
+            key_audit: None,
             is_labelled: false,
             has_secret_path: false,
             handler,
@@ -166,6 +174,26 @@ impl Route {
     /// Allows the restricted keys that have `permission`, within their limits.
     pub(super) fn restricted(self, permission: KeyPermission, checked: Checked) -> Self {
         Self { restricted_grant: Some(RestrictedGrant { permission, checked }), ..self }
+    }
+
+    /// Writes the calls of API keys to the audit log. `authorize` names the permission that the handler requires.
+    pub(super) fn audit_keys(self, authorize: AuthorizeKey) -> Self {
+        Self { key_audit: Some(authorize), ..self }
+    }
+
+    pub const fn audits_keys(&self) -> bool {
+        self.key_audit.is_some()
+    }
+
+    /// Returns the API key under which to audit a request. What people do with their own tokens is not audited.
+    ///
+    /// # Errors
+    /// The key may not make the request.
+    pub async fn audited_key(&self, parts: &mut Parts, api: &SharedApi) -> Result<Option<Arc<ApiKey>>, Problem> {
+        match self.key_audit.filter(|_| !bearer_token(parts).is_some_and(is_recipient_token)) {
+            Some(authorize) => authorize(parts, api).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     pub(crate) fn label(&self) -> &str {

@@ -32,7 +32,7 @@ use crate::receipts;
 use crate::recipients;
 use crate::repeats::Repeat::{Deduplicated, Irreversible, LastWriteWins, NoEffect};
 use crate::repeats::{key, key_across_resets, key_or_token};
-use crate::request::auth::{CanAdmin, CanEditTemplates, CanSend};
+use crate::request::auth::{CanAdmin, CanEditTemplates, CanSend, with};
 use crate::request::recipient_auth::{OwnDevices, OwnInbox, OwnPreferences, OwnSlack, OwnTopics};
 use crate::request::regions::Region::{Deferred, Local, Recipient, Tenant};
 use crate::request::restricted::Checked::{Codes, EachMessage, Nothing, Template, Trigger, Workflow};
@@ -92,7 +92,7 @@ operations! {
     promotions::promote => Local, allow_audited(Edit), recorded(key::<CanAdmin>);
     workflows::triggers::list => Tenant, query(TRIGGER_LIST_PARAMETERS), allow(View), restricted(Read, Workflow);
     workflows::triggers::read => Tenant, allow(View), restricted(Read, Trigger);
-    workflows::triggers::read_data => Tenant, allow_audited(Operate);
+    workflows::triggers::read_data => Tenant, allow_audited(Operate), audit_keys(with::<CanAdmin>);
     workflows::runs::list_for_trigger => Tenant, query(TRIGGER_RUN_LIST_PARAMETERS), allow(View);
     workflows::runs::list_for_recipient => Recipient, query(RUN_LIST_PARAMETERS);
     workflows::runs::read => Tenant, query(RUN_PARAMETERS), allow(View);
@@ -137,7 +137,7 @@ operations! {
     recipients::remove => Recipient, recorded(key::<CanSend>);
     recipients::block::put => Recipient, recorded_then_read(key::<CanSend>, recipients::block::read);
     recipients::block::read => Recipient;
-    recipients::block::remove => Recipient, recorded(key::<CanSend>);
+    recipients::block::remove => Recipient, recorded(key::<CanSend>), audit_keys(with::<CanSend>);
     recipients::token::create_token => Recipient, repeat(NoEffect);
     recipients::register => Recipient, recorded_then_read(key_or_token::<OwnDevices>, recipients::read_registration);
     recipients::get_device => Recipient;
@@ -171,7 +171,7 @@ operations! {
     preferences::link => Recipient, repeat(NoEffect);
     preferences::remove => Recipient, query(preferences::PARAMETERS), recorded(key::<CanSend>);
     preferences::resubscribe => Recipient, query(preferences::PARAMETERS),
-        recorded_then_read(key_or_token::<OwnPreferences>, preferences::get_preferences);
+        recorded_then_read(key_or_token::<OwnPreferences>, preferences::get_preferences), audit_keys(with::<CanSend>);
 
     // Categories
     categories::put => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
@@ -196,11 +196,11 @@ operations! {
     suppressions::put => Tenant, allow_audited(Operate), recorded_then_rerun(key::<CanSend>);
     suppressions::check => Tenant, allow(Support), repeat(NoEffect);
     suppressions::list => Tenant, query(PAGE_PARAMETERS), allow(View);
-    suppressions::remove => Tenant, allow_audited(Support), recorded(key::<CanSend>);
+    suppressions::remove => Tenant, allow_audited(Support), recorded(key::<CanSend>), audit_keys(with::<CanSend>);
 
     // Export and erasure
-    privacy::export => Local, allow_audited(Administer), repeat(NoEffect);
-    privacy::erase => Local, allow_audited(Administer), recorded(key::<CanAdmin>);
+    privacy::export => Local, allow_audited(Administer), repeat(NoEffect), audit_keys(with::<CanAdmin>);
+    privacy::erase => Local, allow_audited(Administer), recorded(key::<CanAdmin>), audit_keys(with::<CanAdmin>);
 
     // Hosted pages
     preferences::pages::open_link => Local, any_query(), secret_path();
@@ -271,10 +271,12 @@ operations! {
     events::resume => Local, allow_audited(Operate), recorded(key::<CanAdmin>);
 
     // API keys
-    api_keys::create => Local, allow_audited(Administer), recorded_then_rerun(key::<CanAdmin>);
+    api_keys::create => Local, allow_audited(Administer), recorded_then_rerun(key::<CanAdmin>),
+        audit_keys(with::<CanAdmin>);
     api_keys::list => Local, query(PAGE_PARAMETERS), allow(Administer);
-    api_keys::roll::roll => Local, allow_audited(Administer), recorded_then_rerun(key::<CanAdmin>);
-    api_keys::revoke => Local, allow_audited(Administer), repeat(Irreversible);
+    api_keys::roll::roll => Local, allow_audited(Administer), recorded_then_rerun(key::<CanAdmin>),
+        audit_keys(with::<CanAdmin>);
+    api_keys::revoke => Local, allow_audited(Administer), repeat(Irreversible), audit_keys(with::<CanAdmin>);
 
     // Deliveries
     notifications::read_by_delivery => Tenant, allow(View), restricted(Read, EachMessage);

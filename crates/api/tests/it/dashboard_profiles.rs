@@ -37,7 +37,7 @@ async fn a_correction_changes_only_its_fields_and_its_audit_entry_has_no_values(
     assert_eq!(addresses_of(&operator, "ann").await, json!({"email": "ann@example.com", "phone": "+46701740606"}));
     assert_eq!(operator.post_status(PROFILE_PATH, edit("erased", json!({"name": "Bo"}))).await, 404);
     let audit_log = app.audit_entries().await.join("\n");
-    assert!(audit_log.contains("recipient=\"ann\"") && !audit_log.contains("ann@"), "{audit_log}");
+    assert!(audit_log.contains("recipient=\"#") && !audit_log.contains("ann@"), "{audit_log}");
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ mod api_reference;
 mod audience_files;
 mod audience_rules;
 mod audiences;
+mod audit_log;
 mod batches;
 mod body_budget;
 mod brands;

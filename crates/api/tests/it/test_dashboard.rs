@@ -105,6 +105,7 @@ pub fn admin_node(
         digests: store.clone(),
         recipients: store.clone(),
         vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
+        secret: belfry_core::crypto::secret::Secret::new(&[7; 32]),
         clock,
         rng: Arc::new(SystemRng),
         telemetry: Arc::new(belfry_core::observe::NoopTelemetry),

@@ -216,7 +216,7 @@ async fn support_changes_a_preference_with_an_audit_entry() {
     assert_eq!(tracker.received().await, ["north/comments", "south/mentions", "south/comments"]);
     let entries = tracker.app.audit_entries().await;
     let entry = entries.iter().find(|entry| entry.starts_with(&format!("support|POST {PATH}"))).unwrap();
-    for part in [r#"recipient="ann""#, r#"brand="north""#, r#"categories={"mentions":{"email":false}}"#] {
+    for part in ["recipient=\"#", r#"brand="north""#, r#"categories={"mentions":{"email":false}}"#] {
         assert!(entry.contains(part), "{entry}");
     }
     let page = viewer.post("/admin/api/activity", json!({"brand": "north", "category": "comments"})).await;
