@@ -60,7 +60,7 @@ fn sequences_survive_a_rotation_two_copies_and_a_restore() {
 }
 
 #[test]
-fn an_erasure_removes_sequences_and_only_that_of_a_deletion_expires() {
+fn a_sequence_outlives_an_erasure_and_that_of_a_deletion_expires() {
     for store in STORES {
         let mut installation = open(store);
         let api = installation.start(TODAY);
@@ -72,7 +72,7 @@ fn an_erasure_removes_sequences_and_only_that_of_a_deletion_expires() {
             let report = api.call("POST /v1/erasures", json!({"recipient": "erased"}));
             if report["done"] == true { Ok(()) } else { Err(report.to_string()) }
         });
-        assert!(is_late_write_stored(&api, "erased"));
+        assert!(!is_late_write_stored(&api, "erased"));
 
         installation.stop();
         let api = installation.start("2026-07-20T12:00:00Z");

@@ -1,6 +1,7 @@
 //! "Upgrade" and "Roll back" in `docs/upgrades.md`.
 
 use belfry_core::ports::markers::Marker;
+use belfry_core::store_format::StoreFormat;
 use redis::Commands as _;
 use rusqlite::Connection;
 use serde_json::json;
@@ -54,7 +55,8 @@ fn a_node_waits_while_one_that_cannot_read_the_format_may_be_running() {
         installation.stop();
         edit_records(&mut installation, TODAY, |record| {
             let text = std::str::from_utf8(record).ok().filter(|text| is_older && text.contains(r#""over_ms""#))?;
-            Some(text.replace(r#""format":"0.7""#, r#""format":"0.5""#).into_bytes())
+            let own_format = format!(r#""format":"{}""#, StoreFormat::CURRENT.name());
+            Some(text.replace(&own_format, r#""format":"0.5""#).into_bytes())
         });
 
         installation.start(TODAY);
