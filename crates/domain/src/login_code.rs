@@ -357,12 +357,17 @@ impl LoginCodeState {
     }
 }
 
+/// Whether a message is a login code, whose content is shown to nobody. Also detects, where possible, codes that callers
+/// generate themselves.
+#[must_use]
+pub fn is_login_code(class: &str, keeps_content: bool, template: Option<&str>) -> bool {
+    class == "code" || !keeps_content || template == Some("login_code")
+}
+
 impl Notification {
-    /// Whether this is a login code. Also detects, where possible, codes that callers generate themselves.
+    /// See [`is_login_code`].
     #[must_use]
     pub fn is_login_code(&self) -> bool {
-        self.class == "code"
-            || self.keep_content_ms == 0
-            || self.template.as_ref().is_some_and(|template| template.name == "login_code")
+        is_login_code(&self.class, self.keep_content_ms > 0, self.template.as_ref().map(|template| &*template.name))
     }
 }

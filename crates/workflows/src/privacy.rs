@@ -12,15 +12,15 @@ use crate::lists::{Cursor, List, Page, list_keys};
 use crate::runs::RunView;
 use crate::runs::record::RunRecords;
 use crate::step_data::StoredStepData;
-use crate::triggers::record::TriggerRecords;
+use crate::triggers::record::{TriggerRecords, withholds_data};
 
 /// Items per export page. The number is small because each run comes with its trigger's data.
 const EXPORT_PAGE_SIZE: u16 = 20;
 
 pub struct ExportedRun {
     pub run: RunView,
-    /// The trigger's data, as JSON text.
-    pub data: String,
+    /// The trigger's data, as JSON text. `None` if it is withheld.
+    pub data: Option<String>,
 }
 
 /// A trigger whose actor or only recipient is the person.
@@ -31,8 +31,8 @@ pub struct ExportedTrigger {
     pub is_actor: bool,
     /// The labels that it passes to its notifications, as JSON text.
     pub labels: Option<String>,
-    /// The trigger's data, as JSON text.
-    pub data: String,
+    /// The trigger's data, as JSON text. `None` if it is withheld.
+    pub data: Option<String>,
 }
 
 pub struct ExportedStepData {
@@ -93,7 +93,7 @@ impl Exports {
                 created_at: trigger.state.created_at,
                 labels: trigger.content.labels.to_json(),
                 is_actor: trigger.content.actor.as_deref() == Some(person),
-                data: trigger.content.data.clone(),
+                data: self.trigger_records.visible_data(&trigger),
             }));
         }
         match page.next_cursor {
@@ -111,8 +111,14 @@ impl Exports {
     ) -> Result<WorkflowExport> {
         let page =
             list_keys(&self.records, List::step_data_of_recipient(owner, person), after, EXPORT_PAGE_SIZE).await?;
-        for record in self.records.get_all::<StoredStepData>(page.items).await? {
-            export.step_data.push(ExportedStepData { trigger: record.value.trigger, data: record.value.data });
+        let records = self.records.get_all::<StoredStepData>(page.items).await?;
+        let triggers =
+            self.trigger_records.load_triggers(records.iter().map(|record| record.value.trigger).collect()).await;
+        for StoredStepData { trigger: id, data, .. } in records.into_iter().map(|record| record.value) {
+            let trigger = triggers.get(&id).cloned().transpose()?.flatten();
+            if trigger.is_none_or(|trigger| !withholds_data(&(self.trigger_records.policy)(), &trigger.workflow)) {
+                export.step_data.push(ExportedStepData { trigger: id, data });
+            }
         }
         Ok(WorkflowExport { next: page.next_cursor.map(ExportPosition::StepData), ..export })
     }
@@ -129,8 +135,9 @@ impl Exports {
     ) -> Result<Page<ExportedRun>> {
         let page = list_keys(&self.records, List::runs_of_recipient(owner, recipient), after, EXPORT_PAGE_SIZE).await?;
         let runs = self.run_records.load_runs(owner, page.items).await?;
-        let items =
-            runs.iter().map(|run| ExportedRun { run: RunView::new(run), data: run.trigger.content.data.clone() });
+        let items = runs
+            .iter()
+            .map(|run| ExportedRun { run: RunView::new(run), data: self.trigger_records.visible_data(&run.trigger) });
         Ok(Page { items: items.collect(), next_cursor: page.next_cursor })
     }
 }

@@ -8,6 +8,8 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use crate::workflows::trigger_view::TriggerData;
+
 /// A workflow run for the person. One that waits in an open batch has the state `batched`.
 #[derive(Serialize, ToSchema)]
 pub struct ExportedWorkflowRun {
@@ -19,13 +21,18 @@ pub struct ExportedWorkflowRun {
     pub started_at: String,
     /// One sentence per step.
     pub steps: Vec<String>,
-    /// The trigger's data.
+    /// The trigger's data. Empty if it is withheld.
     #[schema(value_type = Object)]
-    pub data: Option<Box<RawValue>>,
+    pub data: Box<RawValue>,
+    /// True if the workflow sends a login code, or in a class that keeps no content.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub data_withheld: bool,
 }
 
 impl From<ExportedRun> for ExportedWorkflowRun {
     fn from(ExportedRun { run, data }: ExportedRun) -> Self {
+        let TriggerData { data, data_withheld } = TriggerData::new(data);
         Self {
             id: run.id.to_string(),
             trigger: run.trigger.to_string(),
@@ -33,7 +40,8 @@ impl From<ExportedRun> for ExportedWorkflowRun {
             state: run.state_name,
             started_at: rfc3339(run.state.started_at),
             steps: run.explain(&rfc3339).into_iter().map(|step| step.sentence).collect(),
-            data: RawValue::from_string(data).ok(),
+            data,
+            data_withheld,
         }
     }
 }
@@ -51,15 +59,20 @@ pub struct ExportedWorkflowTrigger {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>, nullable = false)]
     pub labels: Option<Box<RawValue>>,
+    /// The trigger's data. Empty if it is withheld.
     #[schema(value_type = Object)]
-    pub data: Option<Box<RawValue>>,
+    pub data: Box<RawValue>,
+    /// True if the workflow sends a login code, or in a class that keeps no content.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub data_withheld: bool,
 }
 
 impl From<ExportedTrigger> for ExportedWorkflowTrigger {
     fn from(ExportedTrigger { id, workflow, created_at, is_actor, labels, data }: ExportedTrigger) -> Self {
         let labels = labels.and_then(|json| RawValue::from_string(json).ok());
-        let data = RawValue::from_string(data).ok();
-        Self { id: id.to_string(), workflow, created_at: rfc3339(created_at), is_actor, labels, data }
+        let TriggerData { data, data_withheld } = TriggerData::new(data);
+        Self { id: id.to_string(), workflow, created_at: rfc3339(created_at), is_actor, labels, data, data_withheld }
     }
 }
 

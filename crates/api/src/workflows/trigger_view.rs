@@ -121,9 +121,22 @@ pub struct SkippedRecipientsView {
 
 #[derive(Debug, Serialize, ToSchema)]
 pub struct TriggerData {
-    /// The `data` of the request.
+    /// The trigger's `data`. Empty if it is withheld.
     #[schema(value_type = Object)]
     pub data: Box<RawValue>,
+    /// True if the workflow sends a login code, or in a class that keeps no content. Nobody can read the data then.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub data_withheld: bool,
+}
+
+impl TriggerData {
+    /// `json` is `None` if the data is withheld.
+    #[must_use]
+    pub fn new(json: Option<String>) -> Self {
+        let data_withheld = json.is_none();
+        Self { data: RawValue::from_string(json.unwrap_or_else(|| "{}".into())).unwrap_or_default(), data_withheld }
+    }
 }
 
 /// What a cancellation did.

@@ -12,7 +12,6 @@ use belfry_workflows::triggers::{
     CancelOutcome, CancelRequest, NewTopicNotification, NewTrigger, NewWorkflowCancellation, TriggerArrival,
     TriggerOutcome, TriggerReceipt, TriggerTarget,
 };
-use serde_json::value::RawValue;
 
 use super::definitions::WorkflowName;
 use super::request::{CancelKeyParameter, ReadOptions, TRIGGER_LIST_PARAMETERS, TriggeredWorkflowName, WorkflowPager};
@@ -300,7 +299,7 @@ pub(crate) async fn read(
 
 /// Get a trigger's data
 ///
-/// The data is the content of messages, so this requires a key with `admin`.
+/// The data is the content of messages, so this requires a key with `admin`, and is audited.
 #[utoipa::path(
     get,
     path = "/v1/triggers/{id}/data",
@@ -317,9 +316,7 @@ pub(crate) async fn read_data(
 ) -> Result<Json<TriggerData>, Problem> {
     let owner = auth.caller.owner();
     let text = api.call_store("get_trigger", api.deps.workflows.triggers.trigger_data(&owner, id)).await?;
-    let data = RawValue::from_string(text.ok_or_else(Problem::not_found)?)
-        .map_err(|_| Problem::new(Code::Internal, "The trigger's stored data is not valid JSON."))?;
-    Ok(Json(TriggerData { data }))
+    Ok(Json(TriggerData::new(text.ok_or_else(Problem::not_found)?)))
 }
 
 pub(super) fn unknown_workflow() -> Problem {

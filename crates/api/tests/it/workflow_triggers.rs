@@ -493,3 +493,34 @@ async fn the_closed_batches_of_someone_who_has_lost_access_can_be_cancelled() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_triggers_data_is_withheld_wherever_its_message_is() {
+    for (class, template, is_withheld) in [
+        ("receipt", "order_shipped", false),
+        ("code", "order_shipped", true),
+        ("receipt", "login_code", true),
+        ("transactional", "order_shipped", true),
+    ] {
+        let mut options = TestAppOptions::default();
+        options.policy.classes.get_mut("transactional").unwrap().content_retention = Duration::ZERO;
+        let app = TestApp::with_options(options).await;
+        let app = TestApp { api_key: app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await, ..app };
+        let steps = json!([{"name": "wait", "wait_for": {"event": "go", "timeout": "1h"}}, {"name": "later", "delay": "1h"},
+            {"name": "mail", "send": {"template": template, "class": class, "channels": ["email"]}}]);
+        app.call_as(&app.api_key, "PUT /v1/workflows/shipping", "", &json!({"class": "receipt", "steps": steps})).await;
+        let data = json!({"order": 42, "code": "from-the-trigger", "valid_until": "12:00"});
+        let path = trigger_and_process(&app, "a", &json!({"to": {"recipients": ["ann"]}, "data": data})).await;
+        let event = json!({"event": "go", "recipient": "ann", "data": {"code": "from-the-event"}});
+        assert_eq!(post_with_key(&app, "/v1/workflows/shipping/events", "b", &event).await.status, 202);
+
+        let expected = if is_withheld { json!({"data": {}, "data_withheld": true}) } else { json!({"data": data}) };
+        assert_eq!(app.get(&format!("{path}/data")).await.json(), expected, "{class} {template}");
+        let export = post(&app, "/v1/exports", &json!({"recipient": "ann"})).await;
+        let shown = ["from-the-trigger", "from-the-event"].map(|code| export.text.contains(code));
+        assert_eq!(shown, [!is_withheld; 2], "{}", export.text);
+        for list in ["runs", "triggers"] {
+            assert_eq!(export.json()[list][0]["data_withheld"], expected["data_withheld"]);
+        }
+    }
+}

@@ -151,14 +151,8 @@ impl PrivacyService {
             (notification.collapse, notification.event_id, notification.skipped_devices) = (None, None, Vec::new());
             return Ok(ExportedRecord { record, content: None });
         }
-        // Never export a login code. The class and template also identify most codes that callers generate themselves.
-        let is_code = notification.class == "code"
-            || notification.template.as_ref().is_some_and(|template| template.name == "login_code");
-        let inputs_json = if is_code || notification.keep_content_ms == 0 {
-            None
-        } else {
-            self.deliveries.get_inputs(notification.id).await?
-        };
+        let inputs_json =
+            if notification.is_login_code() { None } else { self.deliveries.get_inputs(notification.id).await? };
         let inputs = match inputs_json.as_deref().map(RenderInputs::from_stored).transpose() {
             Err(StoreError::Corrupt(_)) => None,
             inputs => inputs?.filter(|inputs| inputs.code.is_none()),

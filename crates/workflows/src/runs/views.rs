@@ -21,6 +21,7 @@ use super::sends::Sends;
 use crate::lists::{Cursor, List, Page, list_keys, step_counter_group};
 use crate::step_data::{load_step_data, read_step_data};
 use crate::triggers::record::TriggerRecords;
+use crate::triggers::record::withholds_data;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunView {
@@ -179,12 +180,14 @@ impl Runs {
         Ok(Some(view))
     }
 
-    /// Returns the responses that a run has fetched, as JSON text by step name.
+    /// Returns the responses that a run has fetched, as JSON text by step name, unless they are withheld.
     ///
     /// # Errors
     /// A store error.
     pub async fn get_responses(&self, owner: &Owner, run: &RunView) -> Result<BTreeMap<String, String>> {
-        if run.state.records.iter().all(|record| record.outcome != StepOutcome::Fetched) {
+        if run.state.records.iter().all(|record| record.outcome != StepOutcome::Fetched)
+            || withholds_data(&(self.progress.policy)(), &run.workflow)
+        {
             return Ok(BTreeMap::new());
         }
         Ok(read_step_data(&self.records, owner, run.trigger, &run.recipient).await?.value.data.responses)

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use belfry_core::brand::Brand;
 use belfry_core::crypto::actors::FrozenActor;
-use belfry_core::policy::PolicySource;
+use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{Due, WorkQueue};
 use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
 use belfry_core::work_queue::{TenantGroup, Tier, WorkKind};
+use belfry_domain::login_code::is_login_code;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::time::duration_ms;
 use belfry_domain::workflow::{Definition, RunId, SendStep, TEST_SUFFIX, TriggerId, Workflow};
@@ -231,6 +232,14 @@ pub(super) fn with_classes(workflow: Arc<Workflow>, categories: &BTreeMap<String
     if categories.is_empty() { workflow } else { Arc::new(Arc::unwrap_or_clone(workflow).with_classes(categories)) }
 }
 
+/// Whether a step sends what is shown to nobody. The trigger's data, events and responses can then hold its code.
+pub(crate) fn withholds_data(policy: &Policy, workflow: &Workflow) -> bool {
+    workflow.sends().any(|(_, send)| {
+        let keeps_content = policy.classes.get(&send.class).is_some_and(|class| !class.content_retention.is_zero());
+        is_login_code(&send.class, keeps_content, Some(&send.template))
+    })
+}
+
 /// Renames a workflow, so that its tests share no batch, throttle, event or counter with its real runs.
 pub(super) fn as_test(workflow: Workflow) -> Arc<Workflow> {
     Arc::new(Workflow { name: format!("{}{TEST_SUFFIX}", workflow.name), ..workflow })
@@ -305,6 +314,11 @@ impl TriggerRecords {
             .sends()
             .filter_map(|(_, send)| policy.classes.get(&send.class))
             .any(|class| class.priority == Priority::High)
+    }
+
+    /// Returns a trigger's data as JSON text, unless it is withheld.
+    pub(crate) fn visible_data(&self, trigger: &Trigger) -> Option<String> {
+        (!withholds_data(&(self.policy)(), &trigger.workflow)).then(|| trigger.content.data.clone())
     }
 
     pub(crate) fn ignores_mutes(&self, workflow: &Workflow) -> bool {

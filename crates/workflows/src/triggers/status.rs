@@ -92,12 +92,17 @@ impl Triggers {
         }))
     }
 
-    /// Returns a trigger's data as JSON text, or `None` if the trigger is absent or another owner's.
+    /// Returns `None` if the trigger is absent or another owner's, and otherwise its data as JSON text, unless that is
+    /// withheld.
     ///
     /// # Errors
     /// A store error.
-    pub async fn trigger_data(&self, owner: &Owner, id: TriggerId) -> Result<Option<String>> {
-        Ok(self.trigger_records.load_trigger(owner, id).await?.map(|trigger| trigger.content.data.clone()))
+    pub async fn trigger_data(&self, owner: &Owner, id: TriggerId) -> Result<Option<Option<String>>> {
+        Ok(self
+            .trigger_records
+            .load_trigger(owner, id)
+            .await?
+            .map(|trigger| self.trigger_records.visible_data(&trigger)))
     }
 
     /// Lists a workflow's triggers, newest first. With `cancel_key`, lists those that have it and were not replaced.

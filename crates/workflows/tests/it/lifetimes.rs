@@ -49,7 +49,8 @@ async fn erasure_removes_the_exported_data_and_does_not_affect_other_recipients(
     harness.start("own", &comment("own", "7")).await;
     let unstarted_trigger = harness.trigger("not started", &comment("not started", "7")).await;
     let exported = harness.service.exports.export_runs(&owner(), "ann", None).await.unwrap().items;
-    assert!(exported.len() == 2 && exported[0].data.contains("own") && exported[1].data.contains("shared"));
+    let data = Vec::from_iter(exported.into_iter().map(|run| run.data.unwrap()));
+    assert!(data.len() == 2 && data[0].contains("own") && data[1].contains("shared"));
 
     assert!(harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
     harness.advance_time(10 * MINUTE).await;
