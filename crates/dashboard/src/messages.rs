@@ -18,7 +18,8 @@ use belfry_core::message::sms::count_sms_segments;
 use belfry_domain::DeliveryId;
 use belfry_domain::timeline::EntryPoint;
 use belfry_request::object::request;
-use belfry_templates::inputs::RenderInputs;
+use belfry_templates::inputs::{ContentSource, RenderInputs};
+use belfry_templates::json::RawJson;
 use belfry_templates::lint::{LintFinding, lint_catalog};
 use belfry_templates::preview;
 use serde_json::{Value, json};
@@ -44,7 +45,7 @@ pub(crate) fn message_json(mut message: RenderedContent) -> Value {
     body
 }
 
-/// Renders a delivery's message from its stored inputs. Login codes are never shown.
+/// Renders a delivery's message from its stored inputs, and adds its template's data. Login codes are never shown.
 pub(crate) async fn reveal_message(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -66,11 +67,19 @@ pub(crate) async fn reveal_message(
     if notification.is_login_code() || inputs.as_deref().is_some_and(RenderInputs::json_has_code) {
         return Err(Problem::new(Code::Forbidden, "Login codes are never shown."));
     }
-    api.call_store("read", admin.deps.node_services.render_message(delivery, &inputs.ok_or_else(purged_error)?))
-        .await?
-        .map(message_json)
-        .map(Json)
-        .ok_or_else(purged_error)
+    let inputs = inputs.ok_or_else(purged_error)?;
+    let message = api.call_store("read", admin.deps.node_services.render_message(delivery, &inputs)).await?;
+    let mut body = message_json(message.ok_or_else(purged_error)?);
+    if let Ok(RenderInputs { source: ContentSource::Template { template, data, .. }, .. }) =
+        RenderInputs::from_stored(&inputs)
+    {
+        let catalog =
+            api.call_store("template", api.deps.templates.frozen(&auth.caller.tenant, &template.version)).await?;
+        let unused = catalog.map(|catalog| catalog.unused_fields(&template.version, RawJson::from_valid(data.get())));
+        // As text, because a browser would round its numbers.
+        body["template_data"] = json!({"json": data.get(), "unused": unused.unwrap_or_default()});
+    }
+    Ok(Json(body))
 }
 
 /// Runs `work` on the blocking pool, because rendering a whole template is slow.

@@ -51,6 +51,7 @@ pub mod text;
 mod text_filters;
 mod thread_pool;
 pub mod tracking;
+mod unused_data;
 pub mod value;
 mod warnings;
 mod whatsapp;

@@ -85,3 +85,22 @@ async fn editing_profiles_has_a_switch_of_its_own() {
     assert_eq!(support.post_status("/admin/api/recipient/profile", pinning).await, 422);
     assert_eq!(support.post_status("/admin/api/import", json!({})).await, 403);
 }
+
+#[tokio::test]
+async fn a_revealed_message_has_its_data_as_it_was_sent_and_the_unused_fields() {
+    let app = dashboard_app().await;
+    let data =
+        r#"{"order": 12345678901234567890, "sender": "Shop", "name": "Ann", "trackingUrl": "https://example.com/"}"#;
+    let request = format!(
+        r#"{{"class": "receipt", "to": {{"email": "ann@example.com"}}, "template": "order_shipped", "data": {data}}}"#
+    );
+    let sent = app.request(Method::POST, "/v1/notifications").idempotency_key("a").body(request).send().await.json();
+    let path = format!("/admin/api/messages/{}", sent["deliveries"][0]["id"].as_str().unwrap());
+    let operator = app.sign_in(Role::Operator).await;
+    assert_eq!(
+        operator.post(&path, json!({})).await["template_data"],
+        json!({"json": data, "unused": ["trackingUrl"]})
+    );
+    store_ann(&app).await;
+    assert_eq!(operator.post(&message_path(&app, "receipt").await, json!({})).await["template_data"], Value::Null);
+}
