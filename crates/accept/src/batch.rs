@@ -45,6 +45,7 @@ fn item_schema(components: &mut Components) -> Object {
 pub struct BatchItem {
     /// The key as submitted; empty if missing.
     pub key: String,
+    pub reference: Option<Box<str>>,
     pub candidate: Candidate,
 }
 
@@ -102,7 +103,7 @@ async fn prepare_item(
     if let Some(detail) = idempotency_key_error(&key) {
         candidate.refuse(FieldProblem::new("/key", detail));
     }
-    BatchItem { key, candidate }
+    BatchItem { key, reference: node.member("reference").and_then(Node::text).map(Into::into), candidate }
 }
 
 #[cfg(test)]

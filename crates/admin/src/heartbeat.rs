@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::observe::counters::{Counter, Counters, OMITTED_ANNOTATIONS, Tally, TallyGauges};
-use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::store_format::StoreFormat;
@@ -126,11 +125,8 @@ pub(super) struct HeartbeatState {
     configuration: Option<NodeConfiguration>,
     warnings: Vec<NodeWarning>,
     counters: Counters,
-    /// Log lines not yet stored. They are buffered through a store outage, which is when they tend to be produced.
-    pending_lines: Vec<(LogKind, LogLine)>,
-    /// One rejected send request, to be logged with the next heartbeat.
-    refused_request_sample: Option<LogLine>,
-    unauthenticated_throttle: LogThrottle<()>,
+    /// Annotations not yet stored. They are buffered through a store outage, which is when they tend to be produced.
+    pending_lines: Vec<LogLine>,
 }
 
 fn heartbeat_key(node: &str) -> DocumentKey {
@@ -198,30 +194,21 @@ impl Admin {
         }
     }
 
-    /// Stores what this node has noted about its API keys. What fails is tried again with the next heartbeat.
+    /// Stores what this node has noted about its API keys.
     pub async fn save_activity(&self) {
-        with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.save_key_uses()).await.ok();
+        let saves = async { futures::join!(self.save_key_uses(), self.save_rejections()).0 };
+        with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, saves).await.ok();
     }
 
     fn build_heartbeat(&self, started_at: UnixMs) -> Heartbeat {
         let (deps, mut state, now) = (&self.deps, lock(&self.heartbeat_state), self.deps.clock.now());
         let Tally { mut counters, annotations, gauges } = deps.node_services.take_tally();
         counters.add_all(&std::mem::take(&mut state.counters));
-        let refused_line = state
-            .refused_request_sample
-            .take()
-            .filter(|_| state.pending_lines.is_empty())
-            .map(|line| (LogKind::Refused, line));
-        state.pending_lines.extend(
-            annotations
-                .iter()
-                .map(|(kind, text)| (LogKind::Annotations, self.new_log_line(&deps.node, kind, text)))
-                .chain(refused_line),
-        );
+        state.pending_lines.extend(annotations.iter().map(|(kind, text)| self.new_log_line(&deps.node, kind, text)));
         if state.pending_lines.len() > MAX_PENDING_LINES {
             let (kind, text) = OMITTED_ANNOTATIONS;
             state.pending_lines.truncate(MAX_PENDING_LINES);
-            state.pending_lines.push((LogKind::Annotations, self.new_log_line(&deps.node, kind, text)));
+            state.pending_lines.push(self.new_log_line(&deps.node, kind, text));
         }
         let circuits = deps.node_services.open_circuits().into_iter().map(|circuit| CircuitStatus {
             provider: circuit.provider,
@@ -274,8 +261,8 @@ impl Admin {
         lock(&self.heartbeat_state).older_nodes.record_own_heartbeat(self.deps.clock.now());
         self.add_counters(&heartbeat.counters).await?;
         let pending_lines = lock(&self.heartbeat_state).pending_lines.clone();
-        for (log_kind, line) in pending_lines {
-            self.write_log(log_kind, &line).await?;
+        for line in pending_lines {
+            self.write_log(LogKind::Annotations, &line).await?;
             lock(&self.heartbeat_state).pending_lines.remove(0);
         }
         Ok(())
@@ -393,21 +380,12 @@ impl Admin {
             .await
     }
 
-    /// Counts a rejected send request. Only one is logged per heartbeat, so that a client in a retry loop cannot fill
-    /// the store.
-    pub fn record_refusal(&self, line: LogLine) {
-        let mut state = lock(&self.heartbeat_state);
-        // Unauthenticated requests must neither displace authenticated ones nor trigger an alert.
-        if line.status != Some(401) {
-            state.counters.add(Counter::Plain("refused"), 1);
-            state.refused_request_sample = Some(line);
-        } else if state.unauthenticated_throttle.should_log((), self.deps.clock.monotonic()) {
-            state.refused_request_sample.get_or_insert(line);
-        }
+    pub(super) fn count(&self, counter: Counter<'_>) {
+        lock(&self.heartbeat_state).counters.add(counter, 1);
     }
 
     /// Counts a duplicate request. `sender` is the public name of the API key.
     pub fn record_duplicate(&self, sender: &str) {
-        lock(&self.heartbeat_state).counters.add(Counter::Chart("sender", sender), 1);
+        self.count(Counter::Chart("sender", sender));
     }
 }

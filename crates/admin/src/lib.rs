@@ -23,6 +23,7 @@ pub mod outcomes;
 pub mod overview;
 pub mod recipients;
 pub mod reencryption;
+pub mod rejections;
 pub mod rollout;
 pub mod same_content;
 pub mod settings;
@@ -129,6 +130,7 @@ pub struct Admin {
     user_cache: Mutex<users::UserCache>,
     denials: Mutex<logs::DenialCounts>,
     key_uses: Mutex<key_use::KeyUses>,
+    rejections: Mutex<rejections::UnsavedRejections>,
     heartbeat_state: Mutex<heartbeat::HeartbeatState>,
     outcome_writer: tokio::sync::Mutex<outcomes::OutcomeWriter>,
     overview: tokio::sync::Mutex<overview::Overview>,
@@ -147,6 +149,7 @@ impl Admin {
             user_cache: Mutex::default(),
             denials: Mutex::default(),
             key_uses: Mutex::default(),
+            rejections: Mutex::default(),
             heartbeat_state: Mutex::default(),
             overview: Default::default(),
         })

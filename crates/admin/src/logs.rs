@@ -80,7 +80,7 @@ pub enum LogKind {
     Audit,
     /// Operational events: node starts, reloads, pauses, circuit changes, failovers and notes.
     Annotations,
-    /// Send requests that received a 4xx response.
+    /// Send requests that received a 4xx response from a release before 0.8.
     Refused,
 }
 

@@ -7,8 +7,11 @@ use belfry_accept::regions::find_home_region;
 use belfry_accept::unreadable;
 use belfry_core::policy::regions::HomeRegion;
 use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS, ProblemKind};
+use belfry_request::json::parse_lenient;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::request::body::BufferedBody;
 
 macro_rules! codes {
     ($($(#[doc = $doc:literal])+ $variant:ident = $name:literal, $status:ident, $title:literal;)+) => {
@@ -145,17 +148,33 @@ pub struct Problem {
     pub retry_after_secs: u64,
     /// The correct region, for a misdirected request.
     pub home_region: Option<Box<HomeRegion>>,
+    /// The request's `reference`, by which the dashboard finds the rejection. No response shows it.
+    pub reference: Option<Box<str>>,
 }
 
 impl Problem {
     pub fn new(code: Code, detail: impl Into<String>) -> Self {
-        Self { code, detail: detail.into(), errors: Vec::new(), retry_after_secs: 1, home_region: None }
+        Self {
+            code,
+            detail: detail.into(),
+            errors: Vec::new(),
+            retry_after_secs: 1,
+            home_region: None,
+            reference: None,
+        }
     }
 
     #[must_use]
     pub fn with_errors(mut self, errors: Vec<FieldProblem>) -> Self {
         self.errors = errors;
         self
+    }
+
+    /// Adds the `reference` of a request, unless the body is too large to be read again here.
+    #[must_use]
+    pub(crate) fn with_reference(self, body: &BufferedBody) -> Self {
+        let json = (!body.is_large()).then(|| parse_lenient(&body.bytes).ok()).flatten();
+        Self { reference: json.and_then(|json| json.member("reference")?.text()).map(Into::into), ..self }
     }
 
     /// Builds the problem for invalid fields. Returns `misdirected` instead if one of the errors says that the request

@@ -9,6 +9,7 @@ use axum::response::IntoResponse;
 use axum::response::sse::{Event, Sse};
 use belfry_admin::Admin;
 use belfry_admin::logs::LogKind;
+use belfry_admin::rejections::RejectionGroup;
 use belfry_admin::users::Session;
 use belfry_api::problem::Problem;
 use belfry_api::request::path::Id;
@@ -19,6 +20,7 @@ use serde_json::{Value, json};
 
 use crate::{AdminExtension, JsonResult};
 
+const REJECTION_PAGE_SIZE: usize = 100;
 const EVENT_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of events after which a stream ends. The browser then reconnects, so its session is checked again.
 const EVENTS_PER_STREAM: u32 = 15;
@@ -82,15 +84,15 @@ pub(crate) async fn history(State(api): State<SharedApi>, admin: AdminExtension,
     Ok(Json(body))
 }
 
-async fn read_log_page(api: &SharedApi, admin: &Admin, kind: LogKind, RawQuery(query): RawQuery) -> JsonResult {
-    let cursor = query.and_then(|query| query.strip_prefix("cursor=")?.parse().ok());
-    let (lines, next_key) = api.call_store("audit", admin.read_log(kind, cursor)).await?;
-    Ok(Json(json!({"data": lines, "next_cursor": next_key.map(|key| key.to_string())})))
+fn cursor_in(RawQuery(query): RawQuery) -> Option<String> {
+    query?.strip_prefix("cursor=").map(str::to_owned)
 }
 
 /// Returns a page of the audit log.
 pub(crate) async fn audit(State(api): State<SharedApi>, admin: AdminExtension, query: RawQuery) -> JsonResult {
-    read_log_page(&api, &admin, LogKind::Audit, query).await
+    let cursor = cursor_in(query).and_then(|cursor| cursor.parse().ok());
+    let (lines, next_key) = api.call_store("audit", admin.read_log(LogKind::Audit, cursor)).await?;
+    Ok(Json(json!({"data": lines, "next_cursor": next_key.map(|key| key.to_string())})))
 }
 
 /// Returns a page of the audit entries about a recipient.
@@ -101,12 +103,36 @@ pub(crate) async fn search_audit(State(api): State<SharedApi>, admin: AdminExten
     Ok(Json(json!({"data": lines, "next_cursor": next_key.map(|key| key.to_string())})))
 }
 
+async fn rejection_page(api: &SharedApi, admin: &Admin, label: Option<&str>, cursor: Option<String>) -> JsonResult {
+    let groups = api.call_store("rejections", admin.list_rejections(label)).await?;
+    let start: usize = cursor.and_then(|cursor| cursor.parse().ok()).unwrap_or(0);
+    let to_row = |RejectionGroup { latest, first_at, count, .. }: &RejectionGroup| {
+        let mut row = json!(latest);
+        row["count"] = json!(count);
+        row["first_at"] = json!(first_at);
+        row
+    };
+    let rows = Vec::from_iter(groups.iter().skip(start).take(REJECTION_PAGE_SIZE).map(to_row));
+    let next_cursor = Some(start + rows.len()).filter(|end| *end < groups.len()).map(|end| end.to_string());
+    Ok(Json(json!({"data": rows, "next_cursor": next_cursor})))
+}
+
 pub(crate) async fn rejected_requests(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     query: RawQuery,
 ) -> JsonResult {
-    read_log_page(&api, &admin, LogKind::Refused, query).await
+    rejection_page(&api, &admin, None, cursor_in(query)).await
+}
+
+/// Returns the rejections of the requests with an idempotency key or a reference.
+pub(crate) async fn search_rejected_requests(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    request: Request,
+) -> JsonResult {
+    let (label, cursor) = api.parse_fields(request, |LogSearch { find, cursor }, _| Some((find?, cursor))).await?;
+    rejection_page(&api, &admin, Some(&label), cursor).await
 }
 
 pub(crate) async fn reload(State(api): State<SharedApi>, admin: AdminExtension) -> Result<(), Problem> {

@@ -55,6 +55,7 @@ fn session_routes() -> Vec<Route> {
         Route::get("/admin/api/reconcile", reconcile::list_reports).allow(View),
         Route::post("/admin/api/reconcile", reconcile::request_run).allow_audited(Operate),
         Route::get("/admin/api/refused", installation::rejected_requests).allow(View),
+        Route::post("/admin/api/refused", installation::search_rejected_requests).allow(View),
         Route::post("/admin/api/reload", installation::reload).allow_audited(Operate),
         Route::post("/admin/api/notes", installation::add_note).allow_audited(Operate),
         Route::get("/admin/api/providers/{id}", providers::read_backlog).allow(View),

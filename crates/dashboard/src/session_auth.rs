@@ -67,8 +67,8 @@ pub(crate) async fn session_middleware(
         route.run(&api, request).await
     };
     let Some(bearer) = bearer else { return response };
-    if route.is_send {
-        record_send_outcome(&admin, path, &bearer, &response);
+    if route.is_send && response.headers().contains_key("idempotency-replayed") {
+        admin.record_duplicate(&key_format::public_id(&key_format::hash(token_of(&bearer))));
     }
     if response.status() == StatusCode::FORBIDDEN {
         let reason = response.extensions().get::<Problem>().map(|problem| problem.detail.clone()).unwrap_or_default();
@@ -85,30 +85,6 @@ fn token_of(bearer: &HeaderValue) -> &str {
 async fn audit_key_denial(api: &SharedApi, admin: &Admin, bearer: &HeaderValue, action: &str, reason: &str) {
     if let Ok(identity) = api.authenticate_token(token_of(bearer)).await {
         admin.audit_denial(DeniedActor::ApiKey(&identity.key.id), action, reason).await;
-    }
-}
-
-/// Records duplicate and rejected send requests for the dashboard, by API key.
-fn record_send_outcome(admin: &Admin, route: &str, bearer: &HeaderValue, response: &Response) {
-    let sender_key_id = || key_format::public_id(&key_format::hash(token_of(bearer)));
-    if response.headers().contains_key("idempotency-replayed") {
-        admin.record_duplicate(&sender_key_id());
-    }
-    if let Some(problem) = response.extensions().get::<Problem>().filter(|_| response.status().is_client_error()) {
-        // Omit errors whose pointer looks like an address: an unknown field is reported by its name, and a caller may
-        // have used an address as a field name.
-        let fields = problem
-            .errors
-            .iter()
-            .filter(|error| !error.pointer.contains(['@', '+']))
-            .map(|error| format!(" {} {}.", error.pointer, error.detail));
-        let mut line = admin.new_log_line(
-            &sender_key_id(),
-            route,
-            &fields.fold(problem.detail.clone(), |text, field| text + &field),
-        );
-        line.status = Some(response.status().as_u16());
-        admin.record_refusal(line);
     }
 }
 

@@ -10,11 +10,11 @@ pub mod view;
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use belfry_accept::batch::{self, BatchItem, NewBatch};
+use axum::{Extension, Json};
+use belfry_accept::batch::{self, NewBatch};
 use belfry_accept::plan::Arrival;
 use belfry_accept::references::References;
 use belfry_accept::request::NewNotification;
@@ -38,6 +38,7 @@ use crate::request::body::{
 };
 use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed, traceparent};
 use crate::request::path::Id;
+use crate::server::rejections::RejectedItems;
 use crate::state::hold_cache::current_hold_time;
 use crate::state::{Api, SharedApi};
 use crate::stored_content::StoredContent;
@@ -98,7 +99,7 @@ pub async fn send(
     let outcomes = api.call_store("accept", api.deps.services.intake.accept(&caller, vec![candidate])).await?;
     match outcomes.into_iter().next().map(into_response_body) {
         Some(Ok((notification, replayed))) => Ok(accepted_response(notification, replayed)),
-        Some(Err(problem)) => Err(problem),
+        Some(Err(problem)) => Err(problem.with_reference(&body)),
         None => Err(Problem::new(Code::Internal, "Accepting the notification returned no result.")),
     }
 }
@@ -197,21 +198,26 @@ pub async fn send_batch(
     let items = if body.is_large() { poll_on_blocking_pool(prepare).await? } else { prepare.await? };
     let docs_url = api.problem_docs_url();
     let mut results = BatchResults { data: Vec::with_capacity(items.len()) };
+    let mut rejected = RejectedItems::default();
     let mut items = items.into_iter();
     loop {
-        let (keys, candidates): (Vec<_>, Vec<_>) =
-            items.by_ref().take(MAX_BATCH_ITEMS).map(|BatchItem { key, candidate }| (key, candidate)).unzip();
-        if keys.is_empty() {
+        let (labels, candidates): (Vec<_>, Vec<_>) =
+            items.by_ref().take(MAX_BATCH_ITEMS).map(|item| ((item.key, item.reference), item.candidate)).unzip();
+        if labels.is_empty() {
             break;
         }
         let outcomes = api.call_store("accept", api.deps.services.intake.accept(&caller, candidates)).await?;
-        let item_results =
-            keys.into_iter().zip(outcomes).map(|(key, outcome)| item_result(key, outcome, &docs_url, &request_path));
-        results.data.extend(item_results);
+        for ((key, reference), outcome) in labels.into_iter().zip(outcomes) {
+            let result = into_response_body(outcome);
+            if let Err(problem) = &result {
+                rejected.0.push((key.clone(), Problem { reference, ..problem.clone() }));
+            }
+            results.data.push(item_result(key, result, &docs_url, &request_path));
+        }
         store_deadline::renew();
     }
     let warnings = WarningHeaders::of(results.data.iter().filter_map(|item| item.notification.as_ref()));
-    Ok((warnings, Json(results)).into_response())
+    Ok((warnings, Extension(rejected), Json(results)).into_response())
 }
 
 /// A batch with duplicate keys or too much nesting still counts in full against the rate limit.
@@ -221,8 +227,13 @@ async fn count_items_of_invalid_batch(body: &BufferedBody) -> Result<usize, Prob
     if body.is_large() { run_blocking(work).await } else { work() }
 }
 
-fn item_result(key: String, outcome: AcceptOutcome, docs_url: &str, request_path: &str) -> BatchResultView {
-    match into_response_body(outcome) {
+fn item_result(
+    key: String,
+    result: Result<(Taken, bool), Problem>,
+    docs_url: &str,
+    request_path: &str,
+) -> BatchResultView {
+    match result {
         Ok((notification, replayed)) => BatchResultView {
             key,
             status: StatusCode::ACCEPTED.as_u16(),

@@ -84,7 +84,8 @@ pub async fn send(
     let arrival = Arrival { key: idempotency_key(headers)?, via: EntryPoint::Http, traceparent: traceparent(headers) };
     let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let result = api.call_store("code", api.features.otp.send(caller, &arrival, &parse_json(&body.bytes)?)).await?;
-    let (notification, replayed) = into_response_body(result.map_err(|error| code_request_problem(&api, error))?)?;
+    let result = result.map_err(|error| code_request_problem(&api, error)).and_then(into_response_body);
+    let (notification, replayed) = result.map_err(|problem| problem.with_reference(&body))?;
     let record = api
         .call_store(
             "read",

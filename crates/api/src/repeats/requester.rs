@@ -36,7 +36,7 @@ pub(crate) fn key_across_resets<'a>(parts: &'a mut Parts, api: &'a SharedApi) ->
 }
 
 pub(crate) fn key_or_token<'a, S: Scope>(parts: &'a mut Parts, api: &'a SharedApi) -> Authentication<'a> {
-    if !bearer_token(parts).is_some_and(is_recipient_token) {
+    if !bearer_token(&parts.headers).is_some_and(is_recipient_token) {
         return key::<CanSend>(parts, api);
     }
     Box::pin(async move {

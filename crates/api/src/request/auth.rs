@@ -1,11 +1,12 @@
 //! Bearer key authentication. The tenant, environment, namespace and permissions come from the key alone.
 
+use std::borrow::Cow;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
-use axum::http::header;
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, Uri, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_core::generation::is_resettable;
@@ -50,16 +51,9 @@ impl Api {
         if let Some(session_key) = parts.extensions.get::<ApiKey>() {
             return Ok(Identity::new(session_key.clone()));
         }
-        match bearer_token(parts) {
-            Some(token) => self.authenticate_token(token).await,
-            None => {
-                let password = basic_auth_password(parts);
-                self.authenticate_token(
-                    &password.ok_or_else(|| unauthenticated_problem("Send `Authorization: Bearer <key>`."))?,
-                )
-                .await
-            }
-        }
+        let token = api_key_in(&parts.headers, &parts.uri);
+        self.authenticate_token(&token.ok_or_else(|| unauthenticated_problem("Send `Authorization: Bearer <key>`."))?)
+            .await
     }
 
     /// Returns the valid API key that matches `token`.
@@ -101,8 +95,13 @@ impl Api {
     }
 }
 
-pub(crate) fn bearer_token(parts: &Parts) -> Option<&str> {
-    let mut values = parts.headers.get_all(header::AUTHORIZATION).iter();
+/// Returns what a request offers as its API key.
+pub(crate) fn api_key_in<'a>(headers: &'a HeaderMap, uri: &Uri) -> Option<Cow<'a, str>> {
+    bearer_token(headers).map(Cow::Borrowed).or_else(|| basic_auth_password(headers, uri).map(Cow::Owned))
+}
+
+pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let mut values = headers.get_all(header::AUTHORIZATION).iter();
     let (Some(value), None) = (values.next(), values.next()) else { return None };
     let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
     let token = token.trim();
@@ -223,9 +222,9 @@ pub(crate) fn with<'a, P: Permission>(parts: &'a mut Parts, api: &'a SharedApi) 
 
 /// Returns the API key given as the password of `Authorization: Basic`, the only scheme that some integration clients
 /// support. Only applies to integration paths.
-fn basic_auth_password(parts: &Parts) -> Option<String> {
-    INTEGRATION_PREFIXES.iter().find(|prefix| parts.uri.path().starts_with(*prefix))?;
-    let (scheme, credentials) = parts.headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+fn basic_auth_password(headers: &HeaderMap, uri: &Uri) -> Option<String> {
+    INTEGRATION_PREFIXES.iter().find(|prefix| uri.path().starts_with(*prefix))?;
+    let (scheme, credentials) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let credentials = STANDARD.decode(credentials.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
     Some(String::from_utf8(credentials).ok()?.split_once(':')?.1.to_owned())
 }

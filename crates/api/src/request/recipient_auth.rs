@@ -87,7 +87,8 @@ impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, api: &SharedApi) -> Result<Self, Problem> {
-        let Some(token) = bearer_token(parts).filter(|token| is_recipient_token(token)).map(str::to_owned) else {
+        let Some(token) = bearer_token(&parts.headers).filter(|token| is_recipient_token(token)).map(str::to_owned)
+        else {
             let auth = Authorized::<P>::from_request_parts(parts, api).await?;
             let (owner, expires_at) = (auth.caller.owner(), api.deps.clock.now().plus(DEFAULT_TOKEN_LIFETIME));
             return Ok(Self {

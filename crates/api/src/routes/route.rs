@@ -112,7 +112,7 @@ impl Route {
         Self { has_secret_path: true, ..self }
     }
 
-    /// Marks a way of sending, whose duplicates and refusals the dashboard lists.
+    /// Marks a way of sending, whose duplicates and refusals the dashboard's overview counts.
     pub(super) fn sends(self) -> Self {
         Self { is_send: true, ..self }
     }
@@ -190,7 +190,7 @@ impl Route {
     /// # Errors
     /// The key may not make the request.
     pub async fn audited_key(&self, parts: &mut Parts, api: &SharedApi) -> Result<Option<Arc<ApiKey>>, Problem> {
-        match self.key_audit.filter(|_| !bearer_token(parts).is_some_and(is_recipient_token)) {
+        match self.key_audit.filter(|_| !bearer_token(&parts.headers).is_some_and(is_recipient_token)) {
             Some(authorize) => authorize(parts, api).await.map(Some),
             None => Ok(None),
         }

@@ -4,6 +4,7 @@
 mod cors;
 pub mod guarded_io;
 pub mod observe;
+pub(crate) mod rejections;
 pub mod router;
 pub mod startup;
 

@@ -12,6 +12,7 @@ use belfry_directory::slack::CALLBACK_PATH;
 use futures::FutureExt as _;
 
 use super::cors::Cors;
+use super::rejections::{RejectedItems, RequestIdentity};
 use crate::inbox;
 use crate::problem::{Code, Problem};
 use crate::request::headers::accepts_json;
@@ -32,6 +33,7 @@ pub(crate) async fn observe(api: SharedApi, mut request: Request, endpoint: Endp
     let limit_headers = RateLimitHeaders::default();
     request.extensions_mut().insert(limit_headers.clone());
     let cors = Cors::from_request(&api, route, &request);
+    let identity = RequestIdentity::new(&request);
     let mut response =
         match check_headers(&request, is_api_path && ![inbox::STREAM_ROUTE, CALLBACK_PATH].contains(&route))
             .or_else(|| check_query_parameters(&request, endpoint))
@@ -43,6 +45,9 @@ pub(crate) async fn observe(api: SharedApi, mut request: Request, endpoint: Endp
             Some(problem) => axum::response::IntoResponse::into_response(problem),
             None => run_catching_panics(&api, request, endpoint).await,
         };
+    if let Some(problems) = RejectedItems::take(&mut response) {
+        Box::pin(identity.record_rejections(&api, &uri, endpoint.matched_route(), problems)).await;
+    }
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
         problem.set_location(&uri, &mut response);
         response =

@@ -144,7 +144,8 @@ async fn submit(
     let triggers = &api.deps.workflows.triggers;
     let outcome =
         api.call_store("trigger", triggers.trigger_with_warnings(caller, &arrival, &json, &mut warnings)).await?;
-    Ok((WarningHeaders(warnings), outcome_to_response(outcome)?).into_response())
+    Ok((WarningHeaders(warnings), outcome_to_response(outcome).map_err(|problem| problem.with_reference(body))?)
+        .into_response())
 }
 
 /// Returns 421 if the tenant belongs to another region, unless the trigger is already stored here: a retry of a trigger

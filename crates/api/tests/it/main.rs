@@ -61,6 +61,7 @@ mod recipient_page_states;
 mod recipient_pages;
 mod recipient_tokens;
 mod recipients;
+mod rejections;
 mod request_bodies;
 mod reset;
 mod restore_hold;
