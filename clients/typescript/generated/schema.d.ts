@@ -1334,6 +1334,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/keys/{id}/roll": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Roll an API key
+         * @description Creates a key with the same name, rights and namespace, so that a retry with the new key is still a duplicate. The
+         *     old key expires after the overlap. Only an operator key can roll an operator key.
+         */
+        post: operations["roll_key"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/missed": {
         parameters: {
             query?: never;
@@ -3004,7 +3025,7 @@ export interface paths {
         };
         /**
          * Get a trigger's data
-         * @description The data is the content of messages, so this requires a key with `admin`.
+         * @description The data is the content of messages, so this requires a key with `admin`, and is audited.
          */
         get: operations["get_trigger_data"];
         put?: never;
@@ -3450,9 +3471,21 @@ export interface components {
             /** Format: date-time */
             created_at: string;
             environment: string;
+            /**
+             * Format: date-time
+             * @description When the key stops working. For a rolled key, that is the end of the overlap.
+             */
+            expires_at?: string;
             id: string;
+            /**
+             * Format: date-time
+             * @description The minute in which the key was last used. Present in a list of keys, once the key has been used.
+             */
+            last_used_at?: string;
             name?: string;
             namespace: string;
+            /** @description Present for a restricted key. */
+            only?: components["schemas"]["KeyLimits"];
             /**
              * @description Whether the key can manage the keys of every tenant. True for the first key and for the operator key from the
              *     environment.
@@ -4930,8 +4963,10 @@ export interface components {
         };
         /** @description A workflow run for the person. One that waits in an open batch has the state `batched`. */
         ExportedWorkflowRun: {
-            /** @description The trigger's data. */
+            /** @description The trigger's data. Empty if it is withheld. */
             data: Record<string, unknown>;
+            /** @description True if the workflow sends a login code, or in a class that keeps no content. */
+            data_withheld?: boolean;
             id: string;
             /** Format: date-time */
             started_at: string;
@@ -4953,7 +4988,10 @@ export interface components {
         ExportedWorkflowTrigger: {
             /** Format: date-time */
             created_at: string;
+            /** @description The trigger's data. Empty if it is withheld. */
             data: Record<string, unknown>;
+            /** @description True if the workflow sends a login code, or in a class that keeps no content. */
+            data_withheld?: boolean;
             id: string;
             /** @description Whether the person is the trigger's actor. */
             is_actor: boolean;
@@ -5390,6 +5428,27 @@ export interface components {
              */
             time_zone?: string | null;
         };
+        /** @description What a restricted key may send, read and edit. An absent list allows everything that need not be named. */
+        KeyLimits: {
+            /** @description The classes that the key may use. A sensitive class must be named. */
+            classes?: string[];
+            /** @description The templates that the key may use. With this list, it cannot send inline content. */
+            templates?: string[];
+        };
+        KeyRoll: {
+            /**
+             * Format: date-time
+             * @description When the new key stops working. By default, it has the lifetime that the old key had.
+             */
+            expires_at?: string;
+            /**
+             * @description How long the old key keeps working, from `0s` to `90d`. Defaults to `24h`. It never outlives its own expiry.
+             * @example 24h
+             */
+            overlap?: string;
+            /** @description The key that this roll has created in another region, to use it here too. Requires an operator key. */
+            same_as?: string;
+        };
         LastRun: {
             /**
              * Format: date-time
@@ -5802,13 +5861,33 @@ export interface components {
             can?: components["schemas"]["Permission"][];
             /** @description `live`, `test` or a configured environment. Other names are rejected. */
             environment?: string;
+            /**
+             * Format: date-time
+             * @description When the key stops working. Defaults to never.
+             */
+            expires_at?: string;
             /** @description A display name for key lists. */
             name?: string;
-            /** @description Keys with the same namespace share their Idempotency-Keys. */
+            /** @description Keys with the same namespace share their Idempotency-Keys. A restricted key has its own by default. */
             namespace?: string;
+            /**
+             * @description Restricts the key, even if empty. It then writes no profile, reads no content, and reaches only the endpoints
+             *     for sending, for the state of messages and for templates. Not allowed with `admin`.
+             */
+            only?: components["schemas"]["NewKeyLimits"];
             /** @description A key created in another region, to make it valid in this region too. Requires an operator key. */
             same_as?: string;
             tenant?: string;
+        };
+        /** @description An absent list allows everything that need not be named. */
+        NewKeyLimits: {
+            /** @description The classes that the key may use. A sensitive class, such as `code`, must be named. */
+            classes?: string[];
+            /**
+             * @description The templates that the key may use. With this list, it cannot send inline content. To change a built-in
+             *     template, the key must name it.
+             */
+            templates?: string[];
         };
         /** @description A request to send one notification to one recipient. Give either `template` or `content`, not both. */
         NewNotification: {
@@ -8150,8 +8229,10 @@ export interface components {
             topics?: string[];
         };
         TriggerData: {
-            /** @description The `data` of the request. */
+            /** @description The trigger's `data`. Empty if it is withheld. */
             data: Record<string, unknown>;
+            /** @description True if the workflow sends a login code, or in a class that keeps no content. Nobody can read the data then. */
+            data_withheld?: boolean;
         };
         TriggerList: {
             data: components["schemas"]["TriggerReceipt"][];
@@ -9161,7 +9242,7 @@ export interface components {
     parameters: never;
     requestBodies: never;
     headers: {
-        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, and more may be added. */
+        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `guests_share_email`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, and more may be added. */
         "Belfry-Warning": string;
         /** @description The API key's remaining allowance on this node. Present if rate limiting is configured and the request was counted or exceeded the limit. */
         RateLimit: string;
@@ -12471,10 +12552,11 @@ export interface operations {
             400: components["responses"]["bad_parameter-invalid_json-bad_body.metered"];
             401: components["responses"]["unauthenticated"];
             403: components["responses"]["forbidden.metered"];
+            404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
-            409: components["responses"]["version_conflict.metered"];
+            409: components["responses"]["not_in_this_state.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12518,6 +12600,56 @@ export interface operations {
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
             503: components["responses"]["store_unavailable.metered"];
+        };
+    };
+    roll_key: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                /** @description The API key ID (`key_…`). */
+                id: string;
+            };
+            cookie?: never;
+        };
+        /** @description The request body is optional. */
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["KeyRoll"] | null;
+            };
+        };
+        responses: {
+            /** @description The new key, which can be used immediately. */
+            201: {
+                headers: {
+                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CreatedApiKey"];
+                };
+            };
+            400: components["responses"]["bad_parameter-invalid_json-bad_body.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
+            404: components["responses"]["not_found.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["not_in_this_state.metered"];
+            413: components["responses"]["body_too_large.metered"];
+            415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
+            422: components["responses"]["invalid.metered"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable-busy.metered"];
         };
     };
     missed: {

@@ -147,6 +147,8 @@ from .inbox_snooze import InboxSnooze
 from .inbox_token import InboxToken
 from .inline_recipient import InlineRecipient
 from .inline_recipient_attributes_type_0 import InlineRecipientAttributesType0
+from .key_limits import KeyLimits
+from .key_roll import KeyRoll
 from .last_run import LastRun
 from .left_out import LeftOut
 from .link_form import LinkForm
@@ -190,6 +192,7 @@ from .new_erasure import NewErasure
 from .new_export import NewExport
 from .new_inbox_token import NewInboxToken
 from .new_key import NewKey
+from .new_key_limits import NewKeyLimits
 from .new_notification import NewNotification
 from .new_notification_data import NewNotificationData
 from .new_notification_metadata import NewNotificationMetadata
@@ -583,6 +586,8 @@ __all__ = (
     "InboxToken",
     "InlineRecipient",
     "InlineRecipientAttributesType0",
+    "KeyLimits",
+    "KeyRoll",
     "LastRun",
     "LeftOut",
     "LinkForm",
@@ -626,6 +631,7 @@ __all__ = (
     "NewExport",
     "NewInboxToken",
     "NewKey",
+    "NewKeyLimits",
     "NewNotification",
     "NewNotificationData",
     "NewNotificationMetadata",

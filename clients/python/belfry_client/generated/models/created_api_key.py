@@ -2,12 +2,16 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Mapping
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
 from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.key_limits import KeyLimits
+
 
 T = TypeVar("T", bound="CreatedApiKey")
 
@@ -24,7 +28,13 @@ class CreatedApiKey:
         namespace (str):
         tenant (str):
         key (str): The secret key. It is shown only this once.
+        expires_at (datetime.datetime | Unset): When the key stops working. For a rolled key, that is the end of the
+            overlap.
+        last_used_at (datetime.datetime | Unset): The minute in which the key was last used. Present in a list of keys,
+            once the key has been used.
         name (str | Unset):
+        only (KeyLimits | Unset): What a restricted key may send, read and edit. An absent list allows everything that
+            need not be named.
         operator (bool | Unset): Whether the key can manage the keys of every tenant. True for the first key and for the
             operator key from the
             environment.
@@ -41,6 +51,9 @@ class CreatedApiKey:
     name: str | Unset = UNSET
     operator: bool | Unset = UNSET
     revoked_at: datetime.datetime | Unset = UNSET
+    expires_at: datetime.datetime | Unset = UNSET
+    last_used_at: datetime.datetime | Unset = UNSET
+    only: KeyLimits | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -58,7 +71,19 @@ class CreatedApiKey:
 
         key = self.key
 
+        expires_at: str | Unset = UNSET
+        if not isinstance(self.expires_at, Unset):
+            expires_at = self.expires_at.isoformat()
+
+        last_used_at: str | Unset = UNSET
+        if not isinstance(self.last_used_at, Unset):
+            last_used_at = self.last_used_at.isoformat()
+
         name = self.name
+
+        only: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.only, Unset):
+            only = self.only.to_dict()
 
         operator = self.operator
 
@@ -79,8 +104,14 @@ class CreatedApiKey:
                 "key": key,
             }
         )
+        if expires_at is not UNSET:
+            field_dict["expires_at"] = expires_at
+        if last_used_at is not UNSET:
+            field_dict["last_used_at"] = last_used_at
         if name is not UNSET:
             field_dict["name"] = name
+        if only is not UNSET:
+            field_dict["only"] = only
         if operator is not UNSET:
             field_dict["operator"] = operator
         if revoked_at is not UNSET:
@@ -90,6 +121,8 @@ class CreatedApiKey:
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.key_limits import KeyLimits  # noqa: PLC0415
+
         d = dict(src_dict)
         can = cast(list[str], d.pop("can"))
 
@@ -105,7 +138,28 @@ class CreatedApiKey:
 
         key = d.pop("key")
 
+        _expires_at = d.pop("expires_at", UNSET)
+        expires_at: datetime.datetime | Unset
+        if isinstance(_expires_at, Unset):
+            expires_at = UNSET
+        else:
+            expires_at = datetime.datetime.fromisoformat(_expires_at)
+
+        _last_used_at = d.pop("last_used_at", UNSET)
+        last_used_at: datetime.datetime | Unset
+        if isinstance(_last_used_at, Unset):
+            last_used_at = UNSET
+        else:
+            last_used_at = datetime.datetime.fromisoformat(_last_used_at)
+
         name = d.pop("name", UNSET)
+
+        _only = d.pop("only", UNSET)
+        only: KeyLimits | Unset
+        if isinstance(_only, Unset):
+            only = UNSET
+        else:
+            only = KeyLimits.from_dict(_only)
 
         operator = d.pop("operator", UNSET)
 
@@ -124,7 +178,10 @@ class CreatedApiKey:
             namespace=namespace,
             tenant=tenant,
             key=key,
+            expires_at=expires_at,
+            last_used_at=last_used_at,
             name=name,
+            only=only,
             operator=operator,
             revoked_at=revoked_at,
         )

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 if TYPE_CHECKING:
     from ..models.exported_workflow_run_data import ExportedWorkflowRunData
 
@@ -19,13 +21,14 @@ class ExportedWorkflowRun:
     """A workflow run for the person. One that waits in an open batch has the state `batched`.
 
     Attributes:
-        data (ExportedWorkflowRunData): The trigger's data.
+        data (ExportedWorkflowRunData): The trigger's data. Empty if it is withheld.
         id (str):
         started_at (datetime.datetime):
         state (str):
         steps (list[str]): One sentence per step.
         trigger (str):
         workflow (str):
+        data_withheld (bool | Unset): True if the workflow sends a login code, or in a class that keeps no content.
     """
 
     data: ExportedWorkflowRunData
@@ -35,6 +38,7 @@ class ExportedWorkflowRun:
     steps: list[str]
     trigger: str
     workflow: str
+    data_withheld: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -52,6 +56,8 @@ class ExportedWorkflowRun:
 
         workflow = self.workflow
 
+        data_withheld = self.data_withheld
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -65,6 +71,8 @@ class ExportedWorkflowRun:
                 "workflow": workflow,
             }
         )
+        if data_withheld is not UNSET:
+            field_dict["data_withheld"] = data_withheld
 
         return field_dict
 
@@ -87,6 +95,8 @@ class ExportedWorkflowRun:
 
         workflow = d.pop("workflow")
 
+        data_withheld = d.pop("data_withheld", UNSET)
+
         exported_workflow_run = cls(
             data=data,
             id=id,
@@ -95,6 +105,7 @@ class ExportedWorkflowRun:
             steps=steps,
             trigger=trigger,
             workflow=workflow,
+            data_withheld=data_withheld,
         )
 
         exported_workflow_run.additional_properties = d

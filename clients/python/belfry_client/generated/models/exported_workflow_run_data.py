@@ -11,7 +11,7 @@ T = TypeVar("T", bound="ExportedWorkflowRunData")
 
 @_attrs_define
 class ExportedWorkflowRunData:
-    """The trigger's data."""
+    """The trigger's data. Empty if it is withheld."""
 
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

@@ -23,10 +23,11 @@ class ExportedWorkflowTrigger:
 
     Attributes:
         created_at (datetime.datetime):
-        data (ExportedWorkflowTriggerData):
+        data (ExportedWorkflowTriggerData): The trigger's data. Empty if it is withheld.
         id (str):
         is_actor (bool): Whether the person is the trigger's actor.
         workflow (str):
+        data_withheld (bool | Unset): True if the workflow sends a login code, or in a class that keeps no content.
         labels (ExportedWorkflowTriggerLabels | Unset): The trigger's `reference`, `group`, `scope` and `metadata`, if
             it has any.
     """
@@ -37,6 +38,7 @@ class ExportedWorkflowTrigger:
     is_actor: bool
     workflow: str
     labels: ExportedWorkflowTriggerLabels | Unset = UNSET
+    data_withheld: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -49,6 +51,8 @@ class ExportedWorkflowTrigger:
         is_actor = self.is_actor
 
         workflow = self.workflow
+
+        data_withheld = self.data_withheld
 
         labels: dict[str, Any] | Unset = UNSET
         if not isinstance(self.labels, Unset):
@@ -65,6 +69,8 @@ class ExportedWorkflowTrigger:
                 "workflow": workflow,
             }
         )
+        if data_withheld is not UNSET:
+            field_dict["data_withheld"] = data_withheld
         if labels is not UNSET:
             field_dict["labels"] = labels
 
@@ -86,6 +92,8 @@ class ExportedWorkflowTrigger:
 
         workflow = d.pop("workflow")
 
+        data_withheld = d.pop("data_withheld", UNSET)
+
         _labels = d.pop("labels", UNSET)
         labels: ExportedWorkflowTriggerLabels | Unset
         if isinstance(_labels, Unset):
@@ -99,6 +107,7 @@ class ExportedWorkflowTrigger:
             id=id,
             is_actor=is_actor,
             workflow=workflow,
+            data_withheld=data_withheld,
             labels=labels,
         )
 

@@ -11,6 +11,8 @@ T = TypeVar("T", bound="ExportedWorkflowTriggerData")
 
 @_attrs_define
 class ExportedWorkflowTriggerData:
+    """The trigger's data. Empty if it is withheld."""
+
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

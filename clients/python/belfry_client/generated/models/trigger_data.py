@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 if TYPE_CHECKING:
     from ..models.trigger_data_data import TriggerDataData
 
@@ -17,14 +19,19 @@ T = TypeVar("T", bound="TriggerData")
 class TriggerData:
     """
     Attributes:
-        data (TriggerDataData): The `data` of the request.
+        data (TriggerDataData): The trigger's `data`. Empty if it is withheld.
+        data_withheld (bool | Unset): True if the workflow sends a login code, or in a class that keeps no content.
+            Nobody can read the data then.
     """
 
     data: TriggerDataData
+    data_withheld: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         data = self.data.to_dict()
+
+        data_withheld = self.data_withheld
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -33,6 +40,8 @@ class TriggerData:
                 "data": data,
             }
         )
+        if data_withheld is not UNSET:
+            field_dict["data_withheld"] = data_withheld
 
         return field_dict
 
@@ -43,8 +52,11 @@ class TriggerData:
         d = dict(src_dict)
         data = TriggerDataData.from_dict(d.pop("data"))
 
+        data_withheld = d.pop("data_withheld", UNSET)
+
         trigger_data = cls(
             data=data,
+            data_withheld=data_withheld,
         )
 
         trigger_data.additional_properties = d

@@ -11,7 +11,7 @@ T = TypeVar("T", bound="TriggerDataData")
 
 @_attrs_define
 class TriggerDataData:
-    """The `data` of the request."""
+    """The trigger's `data`. Empty if it is withheld."""
 
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

@@ -110,7 +110,7 @@ def sync_detailed(
 ) -> Response[Problem | TriggerData]:
     """Get a trigger's data
 
-     The data is the content of messages, so this requires a key with `admin`.
+     The data is the content of messages, so this requires a key with `admin`, and is audited.
 
     Args:
         id (str):
@@ -141,7 +141,7 @@ def sync(
 ) -> Problem | TriggerData | None:
     """Get a trigger's data
 
-     The data is the content of messages, so this requires a key with `admin`.
+     The data is the content of messages, so this requires a key with `admin`, and is audited.
 
     Args:
         id (str):
@@ -167,7 +167,7 @@ async def asyncio_detailed(
 ) -> Response[Problem | TriggerData]:
     """Get a trigger's data
 
-     The data is the content of messages, so this requires a key with `admin`.
+     The data is the content of messages, so this requires a key with `admin`, and is audited.
 
     Args:
         id (str):
@@ -196,7 +196,7 @@ async def asyncio(
 ) -> Problem | TriggerData | None:
     """Get a trigger's data
 
-     The data is the content of messages, so this requires a key with `admin`.
+     The data is the content of messages, so this requires a key with `admin`, and is audited.
 
     Args:
         id (str):
