@@ -25,8 +25,12 @@ test("a request is described by its route and fields", () => {
     ["PUT /v1/settings/caps/daily in default/live changed=…", "Saved cap daily"],
     ["POST /v1/settings/providers/main/test in default/live to=…", "Sent a test through provider main"],
     ["DELETE /v1/settings/http/public_url in default/live", "Deleted the public URL"],
-    ['POST /admin/api/recipient/block in default/live reason=… recipient="bo"', "Blocked all messages to bo"],
-    ['POST /admin/api/recipient/unblock in default/live recipient="bo"', "Unblocked bo"],
+    [
+      'POST /admin/api/recipient/block in default/live reason=… recipient="#0a"',
+      "Blocked all messages to recipient #0a",
+    ],
+    ['POST /admin/api/recipient/unblock in default/live recipient="#0a"', "Unblocked recipient #0a"],
+    ['DELETE /v1/recipients/{id}/block in default/live recipient="#0a"', "Unblocked recipient #0a"],
     ["signed in", undefined],
     ["GET /v1/unknown", undefined],
   ]) {

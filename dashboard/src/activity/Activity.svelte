@@ -9,7 +9,7 @@
 <script lang="ts">
   import Inbox from "@lucide/svelte/icons/inbox";
   import SearchX from "@lucide/svelte/icons/search-x";
-  import LogTable from "../settings/LogTable.svelte";
+  import SearchableLog from "../settings/SearchableLog.svelte";
   import { link, linkWithQuery, navigate, router } from "../shell/router.svelte";
   import { session } from "../shell/session.svelte";
   import Button from "../ui/Button.svelte";
@@ -72,8 +72,12 @@
 </div>
 
 {#if view === "refused"}
-  <small>Requests that were answered with an error, across all tenants. A sample is kept for 3 days.</small>
-  <LogTable log="refused" empty="No request was rejected in the last 3 days" />
+  <small>Requests that were rejected in the last 3 days, across all tenants, counted by key, route and cause.</small>
+  <SearchableLog
+    log="refused"
+    label="Find by idempotency key or reference"
+    empty="No request was rejected in the last 3 days"
+  />
 {:else if view === "retrying" || view === "stuck"}<DueLanes {view} />
 {:else}
   <FilterBar values={filters} onchange={setFilters} />

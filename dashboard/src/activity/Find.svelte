@@ -87,10 +87,11 @@
         {#if !rows.length && !hasPeople && !deadEvents.data.length}
           <Card
             plain
-            title="Recently rejected requests"
-            description="A rejected request creates no notification. This is a sample from all tenants, kept for 3 days."
+            title="Rejected requests with this idempotency key or reference"
+            description="A rejected request creates no notification. Those of all tenants are kept for 3 days."
           >
-            <LogTable log="refused" empty="No request was rejected" />
+            <LogTable log="refused" find={search.text.slice(0, 255)} empty="None was found" />
+            <a href={link("activity", "refused")}>Show all rejected requests</a>
           </Card>
         {/if}
       {/snippet}

@@ -2,6 +2,7 @@
 import type { Template } from "../api/templates";
 import type { Definition, Workflow } from "../api/workflows";
 import { META, SAMPLE } from "../editor/templates/files";
+import type { KeyLimits } from "../settings/created-key.svelte";
 import { channelLabel, factsOf, groupOf } from "../ui/channels";
 import { toData } from "../workflows/data/rows";
 import { sampleRows } from "../workflows/data/samples";
@@ -22,6 +23,7 @@ const ACTOR = { id: "belfry-test:example-actor", name: "Maya Patel" };
 const PLACEHOLDER_EMAIL = "you@example.com";
 /** From the range that is reserved for fiction. */
 const PLACEHOLDER_PHONE = "+12025550142";
+const HELLO = { subject: "Hello from your code", text: "It works." };
 const DEFAULT_CLASS = "transactional";
 /** For a customised built-in template whose `meta.toml` names no class. */
 const REQUIRED_CLASS_BY_TEMPLATE = new Map([
@@ -78,9 +80,23 @@ export function keyExample(permissions: string[], userName: string): Example {
     class: DEFAULT_CLASS,
     to: { recipient: RECIPIENT_ID },
     channels: ["email"],
-    content: { subject: "Hello from your code", text: "It works." },
+    content: HELLO,
   };
   return withProfile(profile, { kind: "send", keySuffix: "/hello", body }, [KEY_NOTE]);
+}
+
+/** Such a key stores no profile. One for login codes or for certain templates gets no example. */
+export function restrictedKeyExample(permissions: string[], only: KeyLimits, userName: string): Example | undefined {
+  if (!permissions.includes("send")) return keyExample(permissions, userName);
+  const className = only.classes ? only.classes.find((name) => name !== "code") : DEFAULT_CLASS;
+  if (!className || only.templates) return undefined;
+  const { email } = profileFor(userName, ["email"], []);
+  const body = { class: className, to: { email }, channels: ["email"], content: HELLO };
+  const advice = email === PLACEHOLDER_EMAIL ? ` Replace ${PLACEHOLDER_EMAIL} with your own.` : "";
+  return {
+    requests: [{ kind: "send", keySuffix: "/hello", body }],
+    notes: [`This sends a real message.${advice}`, KEY_NOTE],
+  };
 }
 
 /** Leaves out `belfry`, under which a sample can have values that Belfry itself supplies. */

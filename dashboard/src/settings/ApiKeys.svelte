@@ -2,10 +2,11 @@
   import Ban from "@lucide/svelte/icons/ban";
   import KeyRound from "@lucide/svelte/icons/key-round";
   import Plus from "@lucide/svelte/icons/plus";
+  import RefreshCw from "@lucide/svelte/icons/refresh-cw";
   import { onDestroy } from "svelte";
   import { pagesOf } from "../api/client";
   import CallExample from "../calls/CallExample.svelte";
-  import { keyExample } from "../calls/examples";
+  import { keyExample, restrictedKeyExample } from "../calls/examples";
   import { formatHash } from "../shell/location";
   import { session } from "../shell/session.svelte";
   import Badge from "../ui/Badge.svelte";
@@ -14,23 +15,20 @@
   import Card from "../ui/Card.svelte";
   import CopyId from "../ui/CopyId.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
-  import { capitalize } from "../ui/format";
+  import { capitalize, toMillis } from "../ui/format";
   import Menu from "../ui/Menu.svelte";
   import PagedTable from "../ui/PagedTable.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
   import Time from "../ui/Time.svelte";
   import { ACTIONS_COLUMN } from "../ui/types";
-  import { createApiKey, revokeApiKey } from "./actions";
-  import { createdKey } from "./created-key.svelte";
+  import { createdKey, type ApiKey, type KeyLimits } from "./created-key.svelte";
+  import { createApiKey, revokeApiKey, rollApiKey } from "./key-actions";
 
-  interface ApiKey {
-    id: string;
-    name?: string;
-    tenant: string;
-    environment: string;
-    can: string[];
-    created_at: string;
-    revoked_at?: string;
+  const EXPIRY_NOTICE_MS = 14 * 86_400_000;
+
+  function describeLimits({ classes, templates }: KeyLimits): string {
+    const lists = [classes && `classes ${classes.join(", ")}`, templates && `templates ${templates.join(", ")}`];
+    return classes || templates ? `Only ${lists.filter(Boolean).join("; ")}` : "Restricted";
   }
 
   const forgetSecret = () => (createdKey.value = undefined);
@@ -45,27 +43,34 @@
     <CopyId value={createdKey.value.secret} label="the new key" />
     {#snippet actions()}<Button size="sm" onclick={forgetSecret}>Done</Button>{/snippet}
   </Callout>
-  <Card title="Make a first call with it">
-    <CallExample
-      example={keyExample(createdKey.value.permissions, session.user?.name ?? "")}
-      newKey={createdKey.value}
-    />
-  </Card>
+  {const { permissions, only } = $derived(createdKey.value)}
+  {const userName = $derived(session.user?.name ?? "")}
+  {const example = $derived(
+    only ? restrictedKeyExample(permissions, only, userName) : keyExample(permissions, userName),
+  )}
+  {#if example}<Card title="Make a first call with it"><CallExample {example} newKey={createdKey.value} /></Card>{/if}
 {/if}
 <PagedTable
   label="API keys"
   load={pagesOf<ApiKey>("/v1/keys", { limit: 100 })}
-  columns={["Name", "Tenant", "Permissions", "Status", "Created", "Traffic", ACTIONS_COLUMN]}
+  columns={["Name", "Tenant", "Permissions", "Status", "Created", "Last used", "Traffic", ACTIONS_COLUMN]}
   key={({ id }) => id}
 >
-  {#snippet row({ id, name, tenant, environment, can, created_at, revoked_at })}
+  {#snippet row({ id, name, tenant, environment, can, only, created_at, expires_at, last_used_at, revoked_at })}
+    {const millisLeft = $derived(expires_at ? toMillis(expires_at) - Date.now() : Infinity)}
     <td><b>{name || "Unnamed"}</b><small><code>{id}</code></small></td>
     <td>{tenant}/{environment}</td>
-    <td>{capitalize(can.join(", "))}</td>
     <td>
-      {#if revoked_at}<Badge>Revoked</Badge>{:else}<Badge tone="success">Active</Badge>{/if}
+      {capitalize(can.join(", "))}{#if only}<small>{describeLimits(only)}</small>{/if}
+    </td>
+    <td>
+      {#if revoked_at}<Badge>Revoked</Badge>{:else if millisLeft <= 0}<Badge>Expired</Badge>{:else}
+        <Badge tone={millisLeft < EXPIRY_NOTICE_MS ? "warning" : "success"}>Active</Badge>
+        {#if expires_at}<small>Expires <Time at={expires_at} /></small>{/if}
+      {/if}
     </td>
     <td><Time at={created_at} /></td>
+    <td><Time at={last_used_at} /></td>
     <td>
       <a
         href={formatHash(`${tenant}/${environment}`, ["activity"], { asked_by: id })}
@@ -78,6 +83,7 @@
       <Menu
         label="Actions for {name || id}"
         items={[
+          !revoked_at && { label: "Roll", icon: RefreshCw, onselect: () => rollApiKey(id, name || id) },
           !revoked_at && { label: "Revoke", icon: Ban, danger: true, onselect: () => revokeApiKey(id, name || id) },
         ]}
       />

@@ -1,10 +1,9 @@
-// The dialogs that change users and API keys.
+// The dialogs that change users.
 import { request } from "../api/client";
-import { link, navigate, router } from "../shell/router.svelte";
-import { roleLabel, session, type Role } from "../shell/session.svelte";
+import { link, navigate } from "../shell/router.svelte";
+import { roleLabel, type Role } from "../shell/session.svelte";
 import { confirmAction, type ActionField } from "../ui/confirm.svelte";
 import { createdInvitation } from "./created-invitation.svelte";
-import { createdKey } from "./created-key.svelte";
 
 export interface UserSummary {
   role: Role;
@@ -33,16 +32,6 @@ const PASSWORD_FIELD: ActionField = {
   type: "password",
   hint: "At least 12 characters.",
 };
-
-const PROMOTING_PERMISSIONS = "read,templates,admin";
-const KEY_PERMISSIONS = [
-  { value: "send", label: "Send" },
-  { value: "read", label: "Read" },
-  { value: "send,read", label: "Send and read" },
-  { value: "templates", label: "Manage templates" },
-  { value: "send,read,admin", label: "Send, read and admin" },
-  { value: PROMOTING_PERMISSIONS, label: "Promote between environments" },
-];
 
 /** With `invited`, it replaces that user's link. */
 export function inviteUser(invited?: { name: string; role: Role }): void {
@@ -123,55 +112,6 @@ export function removeUser(name: string, { role, has_password }: UserSummary): v
     async run(confirmation) {
       await request("POST", "/admin/api/users", { ...confirmation, body: { name, role: "none" } });
       return `${name} was removed.`;
-    },
-  });
-}
-
-export function createApiKey(): void {
-  confirmAction({
-    label: "Create API key",
-    description: "The key is shown only once.",
-    isReasonOptional: true,
-    fields: [
-      { name: "name", label: "Name", placeholder: "Checkout service" },
-      { name: "tenant", label: "Tenant", value: router.tenant },
-      {
-        name: "environment",
-        label: "Environment",
-        value: router.environment,
-        options: [
-          ...new Set(["live", "test", ...[...session.owners, router.owner].map((owner) => owner.split("/")[1] ?? "")]),
-        ],
-      },
-      {
-        name: "can",
-        label: "Permissions",
-        hint: "A key that promotes belongs to live, and can also manage its tenant’s keys.",
-        options: KEY_PERMISSIONS,
-      },
-    ],
-    async run(confirmation, { can = "", ...values }) {
-      if (can === PROMOTING_PERMISSIONS && values.environment !== "live") {
-        throw new Error("Only a key of the environment live can promote. Set Environment to live.");
-      }
-      const body = { ...values, can: can.split(",") };
-      const { key } = await request<{ key: string }>("POST", "/v1/keys", { ...confirmation, body });
-      createdKey.value = { secret: key, owner: `${values.tenant}/${values.environment}`, permissions: body.can };
-      navigate(link("api-keys"));
-      return "";
-    },
-  });
-}
-
-export function revokeApiKey(id: string, name: string): void {
-  confirmAction({
-    label: "Revoke key",
-    title: `Revoke ${name}`,
-    danger: true,
-    description: `Requests with ${id} are rejected within seconds. This cannot be undone.`,
-    async run(confirmation) {
-      await request("DELETE", `/v1/keys/${id}`, confirmation);
-      return `${name} was revoked.`;
     },
   });
 }

@@ -24,8 +24,11 @@ function changedUser(field: Fields): string {
   return `user ${field("name")}${role === "none" ? " (removed)" : role && ` (role ${role})`}`;
 }
 
+/** The log has a keyed hash in place of the id. */
+const person = (field: Fields): string => (field("recipient") ? `recipient ${field("recipient")}` : "");
+
 const personInWorkspace = (field: Fields): string =>
-  `${field("recipient") || "a recipient"}${field("brand") && ` in workspace ${field("brand")}`}`;
+  `${person(field) || "a recipient"}${field("brand") && ` in workspace ${field("brand")}`}`;
 
 const promotedChanges = (field: Fields): string =>
   `changes${field("from") && ` from ${field("from")}`}${field("to") && ` to ${field("to")}`}`;
@@ -66,7 +69,7 @@ const WORDINGS = new Map<string, Wording>([
   ["POST /admin/api/codes/send", ["resend", "Resent", "a one-time code"]],
   ["POST /admin/api/caps/lift", ["lift", "Lifted", "a frequency cap"]],
   ["POST /v1/suppressions", ["add", "Added", "a suppression"]],
-  ["POST /admin/api/stop-email", ["stop", "Stopped", (field) => `email to ${field("recipient") || "an address"}`]],
+  ["POST /admin/api/stop-email", ["stop", "Stopped", (field) => `email to ${person(field) || "an address"}`]],
   ["DELETE /v1/suppressions/*", ["remove", "Removed", "a suppression"]],
   [
     "POST /admin/api/recipient/preferences",
@@ -154,7 +157,10 @@ const WORDINGS = new Map<string, Wording>([
   ["POST /admin/api/users", ["change", "Changed", changedUser]],
   ["POST /admin/api/support-access", ["change", "Changed", "what support may do"]],
   ["POST /admin/api/invitations", ["invite", "Invited", changedUser]],
-  ["POST /v1/keys", ["create", "Created", (field) => `API key ${field("name")}`]],
+  ["POST /v1/keys", ["create", "Created", (field) => `API key ${field("name") || field("created")}`]],
+  ["POST /v1/keys/*/roll", ["roll", "Rolled", "API key $1"]],
+  ["DELETE /v1/recipients/*/block", ["unblock", "Unblocked", personInWorkspace]],
+  ["POST /v1/preferences/*/resubscribe", ["resubscribe", "Resubscribed", personInWorkspace]],
   ["DELETE /v1/keys/*", ["revoke", "Revoked", "API key $1"]],
   ["POST /v1/exports", ["export", "Exported", "a person's data"]],
   ["POST /v1/erasures", ["erase", "Erased", "a person's data"]],

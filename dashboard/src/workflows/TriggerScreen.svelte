@@ -34,7 +34,10 @@
   });
 
   async function reveal(confirmation: Confirmation): Promise<string> {
-    const { data } = await request<{ data: unknown }>("GET", `/v1/triggers/${id}/data`, confirmation);
+    const path = `/v1/triggers/${id}/data`;
+    const { data, data_withheld } = await request<{ data: unknown; data_withheld?: true }>("GET", path, confirmation);
+    if (data_withheld)
+      throw new Error("The data is never shown, because the workflow sends a code or keeps no content.");
     revealedData = JSON.stringify(data, null, 2);
     return "";
   }

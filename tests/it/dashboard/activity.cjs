@@ -187,8 +187,11 @@ async function blocksAndUnblocks(stage) {
   await confirm();
   await sees("The reason was erased with the person's data.");
   await open("audit");
-  await sees("Blocked all messages to otto");
-  await sees("Unblocked otto");
+  await stage.enter("Find by a recipient’s exact ID", "otto");
+  await sees(/Blocked all messages to recipient #[0-9a-f]{12}/);
+  await sees(/Unblocked recipient #[0-9a-f]{12}/);
+  await stage.enter("Find by a recipient’s exact ID", "nobody");
+  await sees("Nothing matches “nobody”");
   assert.doesNotMatch(await page.locator("main").textContent(), /Died on/);
 }
 

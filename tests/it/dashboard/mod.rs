@@ -40,6 +40,11 @@ fn the_calls_that_the_dashboard_shows_run_in_curl_typescript_and_python() {
 }
 
 #[test]
+fn a_restricted_key_is_created_and_rolled_and_its_requests_are_explained() {
+    run_browser_script("keys", "redis");
+}
+
+#[test]
 fn web_push_origins_and_sender_domains_are_set_up_without_a_terminal() {
     run_browser_script("self-service", "sqlite");
 }

@@ -390,12 +390,12 @@ require("./stage.cjs")(async (stage) => {
   await addsASuppression(stage);
   await stage.open("audit");
   await rowOf(stage, /ada@shop.test Added a suppression .* ticket 6 20/).waitFor();
-  await rowOf(stage, /sam Stopped email to noa .* ticket 4 200/).waitFor();
+  await rowOf(stage, /sam Stopped email to recipient #\w+ .* ticket 4 200/).waitFor();
   await rowOf(stage, /sam Stopped email to an address .*p…@example.com ticket 5 200/).waitFor();
-  await rowOf(stage, `sam Resubscribed ${ID} in workspace acme to comments`).waitFor();
+  await rowOf(stage, /sam Resubscribed recipient #\w+ in workspace acme to comments/).waitFor();
   await rowOf(
     stage,
-    /sam Changed the preferences of auth0.* in workspace acme .*weekly.*row_only.*inbox\W+false.* ticket 2 200/,
+    /sam Changed the preferences of recipient #\w+ in workspace acme .*weekly.*row_only.*inbox\W+false.* ticket 2 200/,
   ).waitFor();
   await rowOf(stage, "Connected brand acme to Slack").waitFor();
   await stage.picture("preference-audit");

@@ -24,6 +24,7 @@
   import { redrive, resolve, sendAgain } from "./actions";
   import { evidenceOf } from "./outcome";
   import TechnicalDetails from "./TechnicalDetails.svelte";
+  import TemplateDataView, { type TemplateData } from "./TemplateData.svelte";
   import { entriesOf } from "./timeline";
   import Timeline from "./Timeline.svelte";
   import WaitReasons from "./WaitReasons.svelte";
@@ -36,8 +37,10 @@
     names?: Names;
   }
 
+  type RevealedMessage = RenderedMessage & { template_data?: TemplateData };
+
   let { notification, delivery, diagnostics, summary, names }: Props = $props();
-  let message = $state.raw<RenderedMessage>();
+  let message = $state.raw<RevealedMessage>();
 
   const { state: status, channel, address } = $derived(delivery);
   const own = $derived(diagnostics.deliveries[delivery.id]);
@@ -50,7 +53,7 @@
   });
 
   async function showContent(confirmation: Confirmation) {
-    message = await request<RenderedMessage>("POST", `/admin/api/messages/${delivery.id}`, confirmation);
+    message = await request<RevealedMessage>("POST", `/admin/api/messages/${delivery.id}`, confirmation);
     return "";
   }
 </script>
@@ -63,13 +66,14 @@
     {/each}
   </ul>
   {#if message}<MessageView {message} />
+    {#if message.template_data}<TemplateDataView data={message.template_data} />{/if}
   {:else if summary?.hidden === "purged"}<small>The content is no longer stored.</small>
   {:else if !isCode}
     <div class="row">
       <ActionButton
         permission={contentPermission}
         label="Show content"
-        description="This shows the whole message and its unmasked address."
+        description="This shows the whole message, its data and its unmasked address."
         suggestedReason={diagnostics.own_test ? "my own test" : undefined}
         size="sm"
         icon={Eye}

@@ -46,6 +46,7 @@
       template && `${template.name} (${template.locale})`,
       linkWithQuery("activity", { template: template?.name }),
     )}
+    {@render fact("Template version", template?.version)}
     {@render fact("Brand", brand, linkWithQuery("activity", { brand }))}
     {@render fact("Recipient id", notification.recipient)}
     {@render fact("Reference", notification.reference)}
