@@ -1,5 +1,6 @@
 //! Runs the procedures of the operations pages on recorded stores, which hold every kind of record.
 
+mod api_keys;
 mod authoring;
 mod codes;
 mod consent;

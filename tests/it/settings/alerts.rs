@@ -56,6 +56,19 @@ fn slow_a_stored_target_is_told_of_expired_messages_and_of_a_store_outage() {
 }
 
 #[test]
+fn a_target_and_the_status_command_are_told_of_a_key_that_expires() {
+    let server = start("[alerts]\ninterval = '100ms'\nafter = '100ms'\n");
+    let stub = start_mail_server(&server, PASSWORD);
+    let expires_at = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(47)).to_string();
+    let key = server.post("/v1/keys", "-", &json!({"expires_at": expires_at}));
+    server.put(MAIN, &smtp_provider(&stub, PASSWORD));
+    server.put(OPS, &json!({"provider": "main", "address": "ops@example.com"}));
+    let subject = format!("[Belfry] warning: api_key_expiring {}", key["id"].as_str().unwrap());
+    assert_eq!(subjects(&server, &stub, 1), [subject]);
+    assert!(run_cli(&server, "status").contains("1 API key expires within 2 days"));
+}
+
+#[test]
 fn slow_a_target_is_validated_hides_its_url_and_keeps_its_provider() {
     const CHAT_URL: &str = "https://hooks.slack.com/services/T1/B1/s3cret";
     let server = start("");

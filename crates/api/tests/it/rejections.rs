@@ -26,7 +26,7 @@ async fn rows(app: &TestApp, find: Option<&str>) -> Vec<String> {
 }
 
 fn email(class: &str, reference: &str) -> Value {
-    json!({"class": class, "reference": reference, "to": {"email": "ann@example.com"}, "content": {"subject": "Hi", "text": "Secret"}})
+    json!({"class": class, "reference": reference, "to": {"email": "zoe@example.com"}, "content": {"subject": "Hi", "text": "Secret"}})
 }
 
 #[tokio::test]
@@ -37,14 +37,14 @@ async fn each_cause_is_counted_and_found_by_its_key_or_reference() {
     for (route, key, body) in [
         (SEND, "key-1", email("unknown", "order-1")),
         (SEND, "key-2", email("unknown", "order-2")),
-        (SEND, "key-3", json!({"ann@example.com": 1})),
+        (SEND, "key-3", json!({"zoe@example.com": 1})),
         (SEND, "", email("receipt", "order-4")),
         ("POST /v1/notifications/batch", "", json!({"items": [item]})),
         ("POST /v1/workflows/absent/trigger", "key-5", json!({"to": {"recipients": ["ann"]}, "reference": "order-1"})),
         ("POST /v1/codes", "key-6", json!({"recipient": "ann", "purpose": "login", "reference": "order-6"})),
-        ("PATCH /v1/recipients/ann@example.com", "key-7", json!({"email": "nonsense"})),
+        ("PATCH /v1/recipients/zoe@example.com", "key-7", json!({"email": "nonsense"})),
         ("GET /v1/notifications?colour=red", "", Value::Null),
-        ("GET /v1/people/ann@example.com", "", Value::Null),
+        ("GET /v1/people/zoe@example.com", "", Value::Null),
     ] {
         app.call_as(&app.api_key, route, key, &body).await;
         app.admin().save_activity().await;
@@ -74,7 +74,7 @@ async fn each_cause_is_counted_and_found_by_its_key_or_reference() {
         assert_eq!(rows(&app, Some(text)).await, found, "{text}");
     }
     let stored = json!(app.admin().list_rejections(None).await.unwrap()).to_string();
-    for text in ["ann@", "Secret", "nonsense", "order-1", "key-1"] {
+    for text in ["zoe@", "Secret", "nonsense", "order-1", "key-1"] {
         assert!(!stored.contains(text), "{text}: {stored}");
     }
     app.clock.advance(3 * DAY + Duration::from_secs(1));

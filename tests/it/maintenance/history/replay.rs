@@ -116,7 +116,8 @@ fn check_replay<R: Fn(&Installation)>(mut app: Installation, take_backup: fn(&In
     app.change("POST", "/v1/topics/news/subscribers", &json!({"add": ["dan"], "remove": ["bob"]}));
     app.change("PUT", "/v1/recipients/ann/topics/news/mute", &Value::Null);
     app.change("POST", "/v1/endpoints/rotated/rotate", &json!({}));
-    app.change("POST", "/v1/keys", &json!({"name": "replacement"}));
+    app.change("POST", &format!("/v1/keys/{}/roll", id_of(&key)), &json!({}));
+    app.change("POST", "/v1/keys", &json!({"name": "restricted", "only": {"classes": ["receipt"]}}));
     app.delete(&format!("/v1/keys/{}", id_of(&key)));
     app.server.put("/v1/recipients/ann/destinations/team", &json!({"chat": "slack:C0000000002"}));
     app.delete("/v1/recipients/bob/destinations/team");
