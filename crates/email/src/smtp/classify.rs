@@ -114,6 +114,14 @@ pub fn is_stale_connection(phase: SmtpPhase, result: &SmtpStepResult) -> bool {
         && matches!(result, SmtpStepResult::Disconnected | SmtpStepResult::Reply(Reply { code: 421, .. }))
 }
 
+/// Whether the result may mean that the server takes no more mail on this connection. Some servers say so with an
+/// ordinary 4xx and keep the connection open. A reply to RCPT or to the final dot is about the message.
+#[must_use]
+pub fn may_be_connection_limit(phase: SmtpPhase, result: &SmtpStepResult) -> bool {
+    matches!(phase, SmtpPhase::Mail | SmtpPhase::Data)
+        && matches!(result, SmtpStepResult::Reply(reply) if reply.class() == 4)
+}
+
 /// Whether the SMTP reply stored in `reason` matches no known refusal cause.
 #[must_use]
 pub fn is_unrecognised_refusal(reason: &Reason) -> bool {

@@ -131,12 +131,12 @@ pub struct SmtpPoolConfig {
     pub idle: ConfigDuration,
     /// A connection older than this is closed after its current message.
     pub age: ConfigDuration,
-    /// Maximum number of messages per connection.
-    pub messages: u32,
+    /// Maximum number of messages per connection. Defaults to 10 if the server's greeting names Exim, and else to 500.
+    pub messages: Option<u32>,
 }
 
 impl Default for SmtpPoolConfig {
     fn default() -> Self {
-        Self { idle: ConfigDuration::from_secs(30), age: ConfigDuration::from_secs(600), messages: 500 }
+        Self { idle: ConfigDuration::from_secs(30), age: ConfigDuration::from_secs(600), messages: None }
     }
 }

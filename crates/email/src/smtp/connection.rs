@@ -53,7 +53,11 @@ pub(super) struct SmtpConnection {
     capabilities: ServerCapabilities,
     opened_at: Instant,
     last_used: Instant,
+    /// The transactions that were started, including refused ones.
     message_count: u32,
+    /// The server's limit on `message_count`, as far as its greeting shows.
+    default_message_limit: u32,
+    has_carried_mail: bool,
     /// Whether the last transaction ended before its message was sent, so that RSET must precede the next MAIL.
     needs_reset: bool,
     /// Whether the last exchange completed and nothing is left unread.
@@ -81,6 +85,7 @@ impl SmtpConnection {
         self.send_envelope(mail, timeouts).await?;
         let reply = self.send_data(&stuffed_bytes, timeouts, call).await?;
         self.reusable = reply.code != 421;
+        self.has_carried_mail |= reply.is_positive();
         self.last_used = Instant::now();
         require_positive(SmtpPhase::Dot, reply)
     }
@@ -235,9 +240,13 @@ impl SmtpConnection {
         self.reusable
     }
 
+    pub const fn has_carried_mail(&self) -> bool {
+        self.has_carried_mail
+    }
+
     /// Whether the connection has been idle too long, is too old or has reached its message limit.
     pub fn is_expired(&self, pool_config: &SmtpPoolConfig) -> bool {
-        self.message_count >= pool_config.messages
+        self.message_count >= pool_config.messages.unwrap_or(self.default_message_limit)
             || self.last_used.elapsed() >= pool_config.idle.0
             || self.opened_at.elapsed() >= pool_config.age.0
     }

@@ -31,7 +31,7 @@ use belfry_provider_kit::kind::{DomainKey, RetainedState};
 use belfry_provider_kit::oauth2::AccessTokenError;
 use belfry_provider_kit::setting::{ConfigError, config_error};
 
-use self::classify::{SmtpPhase, SmtpStepResult, classify, is_stale_connection};
+use self::classify::{SmtpPhase, SmtpStepResult, classify, is_stale_connection, may_be_connection_limit};
 use self::config::SmtpConfig;
 use self::connection::{SmtpConnection, SmtpError};
 use self::login::{LoginSource, SmtpLogin};
@@ -195,6 +195,11 @@ impl SmtpProvider {
             match pooled_connection.deliver(mail, timeouts, call).await {
                 // The connection went stale while idle. Retry on a new one within the same attempt.
                 Err(error) if is_stale_connection(error.phase, &error.result) => {}
+                Err(error)
+                    if pooled_connection.has_carried_mail() && may_be_connection_limit(error.phase, &error.result) =>
+                {
+                    pooled_connection.quit().await;
+                }
                 result => {
                     self.pool.release(pooled_connection).await;
                     return Ok(result?);

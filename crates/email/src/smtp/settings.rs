@@ -94,7 +94,7 @@ impl SmtpSettings {
         if config.connections == 0 {
             return Err(config_error("connections", "must be at least 1"));
         }
-        if config.reuse.messages == 0 {
+        if config.reuse.messages == Some(0) {
             return Err(config_error("reuse.messages", "must be at least 1"));
         }
         let receipts_kind = config.receipts.as_ref().and_then(|receipts| receipts.kind);

@@ -21,7 +21,7 @@ pub(super) fn validate(config: &SmtpConfig) -> Vec<ConfigError> {
     if config.connections == 0 {
         errors.push(config_error("connections", "must be at least 1"));
     }
-    if config.reuse.messages == 0 {
+    if config.reuse.messages == Some(0) {
         errors.push(config_error("reuse.messages", "must be at least 1"));
     }
     if let Some(dkim) = &config.dkim {

@@ -55,9 +55,9 @@ async fn the_connection_limit_is_respected() {
 async fn a_connection_closes_at_its_message_count_age_or_idle_limit() {
     let one_hour = ConfigDuration::from_secs(3600);
     for pool_config in [
-        SmtpPoolConfig { idle: one_hour, age: one_hour, messages: 1 },
-        SmtpPoolConfig { idle: one_hour, age: ConfigDuration::from_secs(0), messages: 9 },
-        SmtpPoolConfig { idle: ConfigDuration::from_secs(0), age: one_hour, messages: 9 },
+        SmtpPoolConfig { idle: one_hour, age: one_hour, messages: Some(1) },
+        SmtpPoolConfig { idle: one_hour, age: ConfigDuration::from_secs(0), messages: Some(9) },
+        SmtpPoolConfig { idle: ConfigDuration::from_secs(0), age: one_hour, messages: Some(9) },
     ] {
         let stub = SmtpStub::start(SmtpScript::default()).await;
         let provider = SmtpProvider::new(&SmtpConfig { reuse: pool_config, ..smtp_config(&stub.url()) }).unwrap();
@@ -66,6 +66,61 @@ async fn a_connection_closes_at_its_message_count_age_or_idle_limit() {
         }
         stub.wait_for_command("QUIT").await;
         assert_eq!((stub.messages().len(), stub.connection_count()), (3, 3));
+    }
+}
+
+async fn send_numbered(provider: &SmtpProvider, count: usize) -> Vec<OutcomeKind> {
+    let mut outcomes = Vec::new();
+    for index in 0..count {
+        let message = outgoing_with_key(&format!("n{index}"), plain_email(), "ann@example.com");
+        outcomes.push(send(provider, &message).await.kind());
+    }
+    outcomes
+}
+
+#[tokio::test]
+async fn a_used_connection_that_refuses_mail_or_data_is_replaced_within_the_attempt() {
+    use OutcomeKind::{Accepted, Throttled};
+    for extensions in [&["PIPELINING"][..], &[]] {
+        for (stage, second_outcome, connection_count) in [
+            (SmtpStage::Mail, Accepted, 2),
+            (SmtpStage::Data, Accepted, 2),
+            (SmtpStage::Rcpt, Throttled, 1),
+            (SmtpStage::Dot, Throttled, 1),
+        ] {
+            let refusal = SmtpAction::Reply("452 4.4.5 No more messages in this session".into());
+            let stub = SmtpStub::start(SmtpScript::default().with_extensions(extensions).nth(stage, 2, refusal)).await;
+            let outcomes = send_numbered(&smtp_provider(&stub), 3).await;
+            assert_eq!(outcomes, [Accepted, second_outcome, Accepted], "{stage:?}");
+            assert_eq!(stub.connection_count(), connection_count, "{stage:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_refuses_every_message_gets_one_extra_try_in_all() {
+    let stub = SmtpStub::start(SmtpScript::default()).await;
+    let provider = smtp_provider(&stub);
+    assert_eq!(send_numbered(&provider, 1).await, [OutcomeKind::Accepted]);
+    stub.set_script(SmtpScript::default().always(SmtpStage::Data, SmtpAction::Reply("451 4.3.0 Later".into())));
+    assert_eq!(send_numbered(&provider, 5).await, [OutcomeKind::NotAccepted; 5]);
+    assert_eq!((stub.connection_count(), stub.command_count("DATA")), (2, 1 + 5 + 1));
+}
+
+#[tokio::test]
+async fn a_connection_to_exim_carries_ten_messages_unless_a_limit_is_set() {
+    for (greeting, messages, connection_count) in [
+        ("220 mx.test ESMTP Exim 4.96 Mon, 04 Jan 2027 10:00:00 +0000", None, 3),
+        ("220-mx.test ESMTP Exim 4.98.2 #2\r\n220 No unsolicited mail", None, 3),
+        ("220 mx.test ESMTP Exim 4.96", Some(500), 1),
+        ("220 exim.test ESMTP Postfix", None, 1),
+    ] {
+        let script = SmtpScript::default().always(SmtpStage::Greeting, SmtpAction::Reply(greeting.into()));
+        let stub = SmtpStub::start(script).await;
+        let reuse = SmtpPoolConfig { messages, ..SmtpPoolConfig::default() };
+        let provider = SmtpProvider::new(&SmtpConfig { reuse, ..smtp_config(&stub.url()) }).unwrap();
+        assert_eq!(send_numbered(&provider, 21).await, [OutcomeKind::Accepted; 21]);
+        assert_eq!(stub.connection_count(), connection_count, "{greeting}");
     }
 }
 

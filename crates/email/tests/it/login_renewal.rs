@@ -38,7 +38,7 @@ fn token_response(access_token: &str, refresh_token: Option<&str>) -> ApiReply {
 fn xoauth2_config(server: &SmtpStub) -> SmtpConfig {
     let mut config =
         SmtpConfig { auth: AuthMechanism::Xoauth2, ..smtp_config(&format!("smtp://ann@{}", server.address())) };
-    config.reuse.messages = 1;
+    config.reuse.messages = Some(1);
     config
 }
 

@@ -19,6 +19,11 @@ use crate::smtp::login::SmtpLogin;
 use crate::smtp::reply::Reply;
 use crate::smtp::settings::{SmtpSettings, TlsMode};
 
+const DEFAULT_MESSAGE_LIMIT: u32 = 500;
+/// The default of Exim's `smtp_accept_queue_per_connection`. Exim accepts further messages with the same reply, but
+/// leaves them for its next queue run, which Debian starts every 30 minutes.
+const EXIM_MESSAGE_LIMIT: u32 = 10;
+
 /// The extensions that the server advertised in its EHLO reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ServerCapabilities {
@@ -73,6 +78,8 @@ impl SmtpConnection {
             opened_at: now,
             last_used: now,
             message_count: 0,
+            default_message_limit: DEFAULT_MESSAGE_LIMIT,
+            has_carried_mail: false,
             needs_reset: false,
             reusable: false,
         };
@@ -102,12 +109,16 @@ impl SmtpConnection {
     }
 
     async fn read_greeting(&mut self, timeouts: &SmtpTimeouts) -> Result<(), SmtpError> {
-        match self.read_reply(SmtpPhase::Greeting, timeouts.greeting.0).await {
+        let greeting = match self.read_reply(SmtpPhase::Greeting, timeouts.greeting.0).await {
             Err(error) if error.result == SmtpStepResult::TimedOut && !self.stream.is_encrypted() => {
-                Err(SmtpError::new(SmtpPhase::Greeting, SmtpStepResult::NoGreeting))
+                return Err(SmtpError::new(SmtpPhase::Greeting, SmtpStepResult::NoGreeting));
             }
-            result => require_positive(SmtpPhase::Greeting, result?).map(drop),
+            result => require_positive(SmtpPhase::Greeting, result?)?,
+        };
+        if greeting.text.split_whitespace().any(|word| word.trim_matches(['(', ')']).eq_ignore_ascii_case("exim")) {
+            self.default_message_limit = EXIM_MESSAGE_LIMIT;
         }
+        Ok(())
     }
 
     async fn ehlo(&mut self, settings: &SmtpSettings) -> Result<(), SmtpError> {
