@@ -155,6 +155,13 @@ fn classify_account_error(
         // Leave these replies to the caller, which classifies them by code and phase and ignores their text.
         _ if reply.code == 421 || requires_authentication(reply) || !has_sent_mail_from => return None,
         Some(RefusalCause::RateLimit) => (RATE_LIMIT_DELAY, ThrottleScope::Provider, ReasonCode::RateLimited),
+        Some(RefusalCause::NoRelaying) if phase == SmtpPhase::Mail => {
+            (ACCOUNT_ERROR_DELAY, ThrottleScope::Credential, ReasonCode::AccountRefused)
+        }
+        // Only this message is retried or fails over, because the relay may take the next one.
+        Some(RefusalCause::NoRelaying) => {
+            return Some(Outcome::NotAccepted { retry_after: None, reason: build_reason(ReasonCode::AccountRefused) });
+        }
         Some(RefusalCause::Sender) => (Duration::ZERO, ThrottleScope::Sender, ReasonCode::SenderRefused),
         // A permanent refusal of MAIL concerns the sender, because the server has seen only the sender and the size
         // (552).
@@ -223,11 +230,11 @@ fn classify_permanent(phase: SmtpPhase, reply: &Reply, build_reason: impl Fn(Rea
         _ if phase == SmtpPhase::Rcpt && is_recipient_refused(reply) => ReasonCode::RecipientRefused,
         (_, Some((2, 3) | (3, 4))) => ReasonCode::TooLarge,
         // 552 means a full mailbox, not an oversized message, if its enhanced code is X.2.2 or it answers RCPT.
-        (552, Some((2, 2))) => ReasonCode::PolicyRefused,
+        // X.7.X is a policy whatever the reply code.
+        (552, Some((2, 2))) | (_, Some((7, _))) => ReasonCode::PolicyRefused,
         (552, None) if phase == SmtpPhase::Rcpt => ReasonCode::PolicyRefused,
         (552, _) => ReasonCode::TooLarge,
         (_, Some((6, 7 | 9 | 10))) => ReasonCode::NotSupported,
-        (_, Some((7, _))) => ReasonCode::PolicyRefused,
         (_, Some((1, _))) => ReasonCode::PolicyRefused,
         (_, Some(_)) => ReasonCode::ContentRefused,
         (550 | 554 | 571 | 573, None) => ReasonCode::PolicyRefused,

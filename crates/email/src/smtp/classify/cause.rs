@@ -1,6 +1,8 @@
 //! Identifies the cause of an SMTP refusal. Relays use the same reply codes for a bad message and for an exhausted
 //! account, and many send no enhanced code, so the reply's text is matched too.
 
+use std::ops::RangeInclusive;
+
 use crate::smtp::redact::Redactions;
 use crate::smtp::reply::Reply;
 
@@ -14,6 +16,8 @@ pub(super) enum RefusalCause {
     Quota,
     /// The account is suspended or blocked.
     Account,
+    /// The relay does not let this client send to the recipient's domain. It may still take mail for its own.
+    NoRelaying,
     /// Too many messages or connections at once.
     RateLimit,
 }
@@ -34,8 +38,15 @@ const RULES: &[CauseRule] = &[
     // recipient's mailbox.
     CauseRule {
         cause: RefusalCause::Quota,
-        codes: &[(5, 4, 5), (5, 7, 232), (5, 7, 233)],
-        phrases: &["quotaexceededexception"],
+        codes: &[(5, 1, 90), (5, 4, 5), (5, 7, 232), (5, 7, 233)],
+        phrases: &["quotaexceededexception", "submission quota"],
+    },
+    // Google's relay does the same for the customer's peak rate.
+    CauseRule { cause: RefusalCause::RateLimit, codes: &[], phrases: &["peak smtp relay limit"] },
+    CauseRule {
+        cause: RefusalCause::NoRelaying,
+        codes: &[(5, 7, 64)],
+        phrases: &["relay access denied", "relay not permitted", "relaying denied", "unable to relay"],
     },
     CauseRule {
         cause: RefusalCause::Account,
@@ -97,6 +108,9 @@ const LIMIT_RULES: &[CauseRule] = &[
     },
 ];
 
+/// The details of Exchange Online's 5.7.X for a banned account, and for a banned IP address.
+const BANNED_DETAILS: [RangeInclusive<u16>; 2] = [501..=503, 606..=649];
+
 const RECIPIENT_WORDS: [&str; 3] = ["recipient", "mailbox", "receiving"];
 
 impl RefusalCause {
@@ -110,6 +124,9 @@ impl RefusalCause {
             return Some(Self::Recipient);
         }
         let enhanced_code = reply.enhanced_code.map(|code| (code.class, code.subject, code.detail));
+        if matches!(enhanced_code, Some((5, 7, detail)) if BANNED_DETAILS.iter().any(|range| range.contains(&detail))) {
+            return Some(Self::Account);
+        }
         let is_match = |rule: &&CauseRule| {
             enhanced_code.is_some_and(|code| rule.codes.contains(&code))
                 || rule.phrases.iter().any(|phrase| text.contains(*phrase))

@@ -57,9 +57,8 @@ fn replies_are_classified_by_first_digit_then_enhanced_code() {
         (Rcpt, "550 5.1.2 no such domain", Kind::Refused, Code::RecipientRefused),
         (Rcpt, "550 5.1.8 sender's domain", Kind::Throttled, Code::SenderRefused),
         (Rcpt, "550 5.1.0 rejected", Kind::Refused, Code::PolicyRefused),
-        (Rcpt, "550 5.7.1 relaying denied", Kind::Refused, Code::PolicyRefused),
         (Rcpt, "571 5.7.1 denied", Kind::Refused, Code::PolicyRefused),
-        (Rcpt, "554 relay access denied", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "554 relay access denied", Kind::NotAccepted, Code::AccountRefused),
         (Rcpt, "552 5.2.2 mailbox full", Kind::Refused, Code::PolicyRefused),
         (Rcpt, "552 5.2.3 too big for it", Kind::Refused, Code::TooLarge),
         (Rcpt, "552 storage exceeded", Kind::Refused, Code::PolicyRefused),
@@ -75,12 +74,27 @@ fn replies_are_classified_by_first_digit_then_enhanced_code() {
     }
 }
 
+#[test]
+fn a_refusal_to_relay_is_retried_and_other_policies_fail_the_message() {
+    use ReasonCode as Code;
+    use SmtpPhase::{Dot, Mail, Rcpt};
+    for (phase, raw_reply, kind, code) in [
+        (Rcpt, "550 5.7.1 relaying denied", Kind::NotAccepted, Code::AccountRefused),
+        (Rcpt, "550 relay not permitted", Kind::NotAccepted, Code::AccountRefused),
+        (Rcpt, "550 5.7.64 TenantAttribution", Kind::NotAccepted, Code::AccountRefused),
+        (Mail, "550 5.7.64 TenantAttribution", Kind::Throttled, Code::AccountRefused),
+        (Rcpt, "550 5.7.605 no", Kind::Refused, Code::PolicyRefused),
+        (Dot, "552 5.7.0 This message was blocked because of its content", Kind::Refused, Code::PolicyRefused),
+    ] {
+        assert_eq!(classify_raw_reply(phase, raw_reply), (kind, code), "{phase:?} {raw_reply}");
+    }
+}
+
 /// A hard bounce blocks an address permanently, even for login codes. These replies may concern the relay or a
 /// blocklist rather than the mailbox.
 #[test]
 fn refusal_without_an_enhanced_code_is_not_a_hard_bounce() {
     for raw_reply in [
-        "550 relay not permitted",
         "550 rejected because 192.0.2.10 is in a black list at bl.example",
         "553 sorry, that domain isn't in my list of allowed rcpthosts (#5.7.1)",
         "550 no such user",
@@ -217,6 +231,13 @@ fn account_sender_and_rate_limit_errors_throttle_in_every_phase() {
         ("554 5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException; failed", quota_throttle),
         ("554 5.2.2 mailbox full; STOREDRV.Submission.Exception:QuotaExceededException", quota_throttle),
         ("454 Throttling failure: Daily message quota exceeded.", quota_throttle),
+        ("550 5.1.90 You have reached your daily limit for message recipients", quota_throttle),
+        ("554 5.2.2 Submission quota exceeded", quota_throttle),
+        ("550 5.7.501 Access denied, spam abuse detected", account_throttle),
+        ("550 5.7.503 Access denied, banned sender", account_throttle),
+        ("550 5.7.606 Access denied, banned sending IP [192.0.2.1]", account_throttle),
+        ("550 5.7.649 Access denied, banned sending IP [192.0.2.1]", account_throttle),
+        ("450 4.2.1 Peak SMTP relay limit exceeded for customer. This is a temporary error.", rate_throttle),
         ("550 5.1.8 Access denied, bad outbound sender", account_throttle),
         ("550 5.2.252 Sender throttled", account_throttle),
         ("554 Message rejected: Sending paused for this account.", account_throttle),
@@ -307,7 +328,7 @@ fn a_quoted_subject_or_header_neither_throttles_nor_hides_an_account_error() {
 fn only_a_refusal_without_a_known_cause_is_unrecognised() {
     for (raw_reply, expected) in [
         ("554 5.7.0 plan closed", true),
-        ("550 relay not permitted", true),
+        ("550 administrative prohibition", true),
         ("451 4.7.0 not today", true),
         ("550 daily limit of recipients reached", true),
         ("550 no such user", false),
