@@ -127,7 +127,7 @@ fn the_manual_prints_the_table() {
             let outcomes = format!("| {} |", Vec::from_iter(outcomes).join(" | "));
             let is_row = |line: &&str| {
                 let columns = Vec::from_iter(line.split(" | "));
-                let has_class = |column: &&str| column.contains(class) || *column == "Any";
+                let has_class = |column: &&str| column.contains(class) || *column == "All three";
                 columns[0].starts_with('|')
                     && columns[0].contains(place.label())
                     && columns.get(1).is_some_and(has_class)
