@@ -62,9 +62,9 @@ const KINDS: &[(Backup, &str, &str)] = &[
     ),
     (
         NotCopied,
-        "Statistics, the outbox and the list of dead tokens",
+        "Statistics, rejected requests, the last use of keys, the outbox and the list of dead tokens",
         "CounterBucket Bucket LegacyBucket LastFailure SenderRefusals DrillRun PreviewChunk said dead out \
-         Reporter outboxbody outboxall outboxof: outboxowner outboxto",
+         Groups LastUse Reporter outboxbody outboxall outboxof: outboxowner outboxto",
     ),
     (
         NotCopied,
