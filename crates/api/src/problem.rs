@@ -7,11 +7,8 @@ use belfry_accept::regions::find_home_region;
 use belfry_accept::unreadable;
 use belfry_core::policy::regions::HomeRegion;
 use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS, ProblemKind};
-use belfry_request::json::parse_lenient;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use crate::request::body::BufferedBody;
 
 macro_rules! codes {
     ($($(#[doc = $doc:literal])+ $variant:ident = $name:literal, $status:ident, $title:literal;)+) => {
@@ -152,6 +149,10 @@ pub struct Problem {
     pub reference: Option<Box<str>>,
 }
 
+/// A response's extension with the problems of a batch's items, each after its key.
+#[derive(Clone, Default)]
+pub(crate) struct RejectedItems(pub Vec<(String, Problem)>);
+
 impl Problem {
     pub fn new(code: Code, detail: impl Into<String>) -> Self {
         Self {
@@ -168,13 +169,6 @@ impl Problem {
     pub fn with_errors(mut self, errors: Vec<FieldProblem>) -> Self {
         self.errors = errors;
         self
-    }
-
-    /// Adds the `reference` of a request, unless the body is too large to be read again here.
-    #[must_use]
-    pub(crate) fn with_reference(self, body: &BufferedBody) -> Self {
-        let json = (!body.is_large()).then(|| parse_lenient(&body.bytes).ok()).flatten();
-        Self { reference: json.and_then(|json| json.member("reference")?.text()).map(Into::into), ..self }
     }
 
     /// Builds the problem for invalid fields. Returns `misdirected` instead if one of the errors says that the request

@@ -30,7 +30,7 @@ use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, Notificatio
 
 use crate::annotations::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
 use crate::offload::{poll_on_blocking_pool, run_blocking};
-use crate::problem::{Code, Problem};
+use crate::problem::{Code, Problem, RejectedItems};
 use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanRead, CanSend, CanSendBatch};
 use crate::request::body::{
@@ -38,7 +38,6 @@ use crate::request::body::{
 };
 use crate::request::headers::{KeyHeader, idempotency_key, mark_replayed, traceparent};
 use crate::request::path::Id;
-use crate::server::rejections::RejectedItems;
 use crate::state::hold_cache::current_hold_time;
 use crate::state::{Api, SharedApi};
 use crate::stored_content::StoredContent;
@@ -99,7 +98,7 @@ pub async fn send(
     let outcomes = api.call_store("accept", api.deps.services.intake.accept(&caller, vec![candidate])).await?;
     match outcomes.into_iter().next().map(into_response_body) {
         Some(Ok((notification, replayed))) => Ok(accepted_response(notification, replayed)),
-        Some(Err(problem)) => Err(problem.with_reference(&body)),
+        Some(Err(problem)) => Err(body.add_reference_to(problem)),
         None => Err(Problem::new(Code::Internal, "Accepting the notification returned no result.")),
     }
 }

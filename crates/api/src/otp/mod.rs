@@ -85,7 +85,7 @@ pub async fn send(
     let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let result = api.call_store("code", api.features.otp.send(caller, &arrival, &parse_json(&body.bytes)?)).await?;
     let result = result.map_err(|error| code_request_problem(&api, error)).and_then(into_response_body);
-    let (notification, replayed) = result.map_err(|problem| problem.with_reference(&body))?;
+    let (notification, replayed) = result.map_err(|problem| body.add_reference_to(problem))?;
     let record = api
         .call_store(
             "read",

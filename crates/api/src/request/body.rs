@@ -35,6 +35,12 @@ impl BufferedBody {
         self.bytes.len() > OFFLOAD_THRESHOLD_BYTES
     }
 
+    /// Adds the request's `reference` to its problem, unless the body is too large to be read again here.
+    pub(crate) fn add_reference_to(&self, problem: Problem) -> Problem {
+        let json = (!self.is_large()).then(|| parse_lenient(&self.bytes).ok()).flatten();
+        Problem { reference: json.and_then(|json| json.member("reference")?.text()).map(Into::into), ..problem }
+    }
+
     /// Parses the body as the request `R`, and converts it with `validate`; see [`RequestObject::parse_with`].
     ///
     /// # Errors

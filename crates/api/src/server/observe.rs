@@ -12,9 +12,9 @@ use belfry_directory::slack::CALLBACK_PATH;
 use futures::FutureExt as _;
 
 use super::cors::Cors;
-use super::rejections::{RejectedItems, RequestIdentity};
+use super::rejections::RequestIdentity;
 use crate::inbox;
-use crate::problem::{Code, Problem};
+use crate::problem::{Code, Problem, RejectedItems};
 use crate::request::headers::accepts_json;
 use crate::request::query::QueryParams;
 use crate::routes::{OTHER_LABEL, Route, SENSITIVE_PREFIXES};

@@ -8,7 +8,7 @@ use belfry_directory::recipients::tokens::is_recipient_token;
 use belfry_request::fields::FieldProblem;
 
 use crate::key_format;
-use crate::problem::{Code, Problem};
+use crate::problem::{Code, Problem, RejectedItems};
 use crate::request::auth::api_key_in;
 use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key};
 use crate::routes::Route;
@@ -16,10 +16,6 @@ use crate::state::Api;
 
 const KEPT_HEADERS: [HeaderName; 2] = [header::AUTHORIZATION, HeaderName::from_static(IDEMPOTENCY_KEY)];
 const MAX_POINTERS_PER_CAUSE: usize = 5;
-
-/// A response's extension with the problems of a batch's items, each after its key.
-#[derive(Clone, Default)]
-pub(crate) struct RejectedItems(pub Vec<(String, Problem)>);
 
 /// What identifies a request, kept because the handler consumes it.
 pub(super) struct RequestIdentity {

@@ -144,7 +144,7 @@ async fn submit(
     let triggers = &api.deps.workflows.triggers;
     let outcome =
         api.call_store("trigger", triggers.trigger_with_warnings(caller, &arrival, &json, &mut warnings)).await?;
-    Ok((WarningHeaders(warnings), outcome_to_response(outcome).map_err(|problem| problem.with_reference(body))?)
+    Ok((WarningHeaders(warnings), outcome_to_response(outcome).map_err(|problem| body.add_reference_to(problem))?)
         .into_response())
 }
 
