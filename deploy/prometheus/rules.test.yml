@@ -224,6 +224,18 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryCertificateEnds", alertstate="firing", job="belfry", severity="warning", provider="ios"}' }
 
+  - name: an API key expires within 14 days
+    interval: 1m
+    input_series:
+      - { series: 'belfry_api_keys_expiring{job="belfry", instance="a"}', values: '0x9 2x10' }
+      - { series: 'belfry_api_keys_expiring{job="belfry", instance="b"}', values: '0x20' }
+    promql_expr_test:
+      - { eval_time: 5m, expr: 'ALERTS{alertname="BelfryApiKeyExpiring", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 15m
+        expr: 'ALERTS{alertname="BelfryApiKeyExpiring", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryApiKeyExpiring", alertstate="firing", job="belfry", severity="warning"}' }
+
   - name: a further late duplicate fires like the first
     interval: 1m
     input_series:

@@ -271,6 +271,16 @@ groups:
           description: "Replace the certificate file and reload with SIGHUP."
           runbook: docs/runbooks.md#certificate_ends
 
+      - alert: BelfryApiKeyExpiring
+        # A node counts the keys up to ten minutes after it starts.
+        expr: max without (instance, pod) (max_over_time(belfry_api_keys_expiring[15m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "An API key expires within 14 days."
+          description: "Find it with `belfry keys list`, and roll it."
+          runbook: docs/runbooks.md#api_key_expiring
+
       - alert: BelfryRepeatsNearWindow
         expr: |
           sum without (instance, pod) (

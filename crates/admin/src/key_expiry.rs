@@ -59,6 +59,10 @@ impl KeyExpiries {
         self.scan.lock().keys.clone()
     }
 
+    pub async fn count(&self) -> usize {
+        self.expiring_keys().await.len()
+    }
+
     /// Returns a warning that names no key, because readiness is public.
     pub async fn warning(&self) -> Option<String> {
         let keys = self.expiring_keys().await;

@@ -81,6 +81,7 @@ families! {
     plain misconfigurations: CounterFamily<2> = Family::default(), "setup_refusals", "Messages rejected because of a misconfiguration that an operator must fix";
     plain capped_retry_delays: CounterFamily<1> = Family::default(), "waits_cut", "Retry delays requested by providers that were capped because they were implausibly long";
     plain certificates: Family<LabelSet<1>, Gauge> = Family::default(), "certificate_end_timestamp_seconds", "Expiry time of a provider's client certificate, in Unix seconds";
+    plain expiring_keys: Gauge = Gauge::default(), "api_keys_expiring", "API keys that expire within 14 days, as last read by this node";
     plain pauses: Gauge = Gauge::default(), "pauses", "Active pauses, as last read by this node";
     plain inbox_streams: Gauge = Gauge::default(), "inbox_streams", "Inbox streams that are open on this node";
     plain inbox_streams_limit: Gauge = Gauge::default(), "inbox_streams_limit", "Maximum number of inbox streams on this node";

@@ -142,7 +142,7 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         // Not logged: these periodic measurements are exported as gauges, and setting or lifting a pause is logged
         // separately.
         TelemetryEvent::ActivePauses { count: _ } | TelemetryEvent::DepthsMeasured { depths: _, at: _ } => {}
-        TelemetryEvent::InboxStreams { .. } => {}
+        TelemetryEvent::InboxStreams { .. } | TelemetryEvent::ExpiringKeys { .. } => {}
         TelemetryEvent::Purged { contents, records, tombstones } => {
             debug!(target: STORE_TARGET, fact = "purged", contents, records, tombstones, "deleted expired data");
         }

@@ -203,6 +203,9 @@ impl Metrics {
             TelemetryEvent::Schedule { schedule: _, event: inner_event } => self.schedules.observe(inner_event),
             TelemetryEvent::SchedulesUnreadable { count } => self.schedules.count_unreadable(*count),
             TelemetryEvent::ActivePauses { count } => self.set_active_pauses(*count),
+            TelemetryEvent::ExpiringKeys { count } => {
+                families.expiring_keys.set(i64::try_from(*count).unwrap_or(i64::MAX));
+            }
             TelemetryEvent::InboxStreams { open_count, limit } => {
                 families.inbox_streams.set(i64::try_from(*open_count).unwrap_or(i64::MAX));
                 families.inbox_streams_limit.set(i64::try_from(*limit).unwrap_or(i64::MAX));

@@ -159,7 +159,8 @@ fn other_rejections_create_no_suppressions() {
         SmtpAction::Reply("552 5.2.2 mailbox full".into()),
     );
     let script = script.when_contains(SmtpStage::Rcpt, "bob@", SmtpAction::Reply("550 5.7.1 not wanted here".into()));
-    let script = script.when_contains(SmtpStage::Rcpt, "eve@", SmtpAction::Reply("550 administrative prohibition".into()));
+    let script =
+        script.when_contains(SmtpStage::Rcpt, "eve@", SmtpAction::Reply("550 administrative prohibition".into()));
     let app = SmtpApp::new(script);
     let eve_notification = app.send_and_wait("e", &email_request("eve@example.com"));
     assert_eq!(delivery_states(&eve_notification), [("e…@example.com", "failed")]);

@@ -66,6 +66,7 @@ fn a_target_and_the_status_command_are_told_of_a_key_that_expires() {
     let subject = format!("[Belfry] warning: api_key_expiring {}", key["id"].as_str().unwrap());
     assert_eq!(subjects(&server, &stub, 1), [subject]);
     assert!(run_cli(&server, "status").contains("1 API key expires within 2 days"));
+    assert!(server.metrics().contains("\nbelfry_api_keys_expiring 1\n"));
 }
 
 #[test]

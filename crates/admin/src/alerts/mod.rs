@@ -22,6 +22,7 @@ use belfry_core::text::duration::ConfigDuration;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, Lane, Priority, UnixMs, derive_key};
+use futures::FutureExt as _;
 use futures::stream::{FuturesUnordered, StreamExt};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
@@ -32,6 +33,8 @@ use crate::key_expiry::KeyExpiries;
 
 /// A store that does not respond within this time counts as unavailable.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a node without alert targets counts the expiring API keys, for Prometheus.
+const KEY_METRIC_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// A node that is silent for this many maximum check intervals loses its rank (its place in the order in which nodes
 /// report a store outage).
 const MAX_MISSED_CHECKS: u32 = 3;
@@ -144,8 +147,11 @@ impl Alerts {
             let plan = plan_updates.borrow_and_update().clone();
             if plan.targets.is_empty() {
                 state = NodeAlertState::default();
-                // Cannot fail: the sender is part of `self`.
-                context.idle(plan_updates.changed()).await.ok();
+                tokio::select! {
+                    biased;
+                    _ = plan_updates.changed() => {}
+                    () = context.sleep(KEY_METRIC_INTERVAL) => self.count_expiring_keys().await,
+                }
                 continue;
             }
             let (notices, outage) =
@@ -176,6 +182,14 @@ impl Alerts {
             if !any_arrived {
                 context.sleep(plan.check_interval).await;
             }
+        }
+    }
+
+    async fn count_expiring_keys(&self) {
+        if let Some(store) = self.store.get()
+            && let Ok(count) = with_store_timeout(&*self.clock, STORE_TIMEOUT, store.key_expiries.count().map(Ok)).await
+        {
+            self.telemetry.record(&TelemetryEvent::ExpiringKeys { count });
         }
     }
 
@@ -214,6 +228,7 @@ impl Alerts {
         let depths = store.deliveries.queue_depths().await?;
         incidents.extend(plan.backlog_incidents(&depths, &*store.is_paused, self.clock.now()));
         incidents.extend(store.key_expiries.incidents().await);
+        self.count_expiring_keys().await;
         let observed_for = state.store_available_since.map_or(Duration::ZERO, |since| self.clock.monotonic() - since);
         // Decide when a silent node counts as dead. If the store is not shared, any other node in the ledger is an
         // earlier process and certainly gone. Just after a store outage, the other nodes may not have had time to

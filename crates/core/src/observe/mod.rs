@@ -265,6 +265,10 @@ pub enum TelemetryEvent {
         id: BroadcastId,
         event: BroadcastEvent,
     },
+    /// The API keys of the installation that expire within two weeks.
+    ExpiringKeys {
+        count: usize,
+    },
     /// The inbox streams that are open on this node, and how many it allows.
     InboxStreams {
         open_count: usize,
