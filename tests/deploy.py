@@ -28,8 +28,6 @@ MANUAL = Path("docs/deploy.md").read_text()
 # What the manual says that every recipe sets, besides an encryption key.
 PRODUCTION_SETTINGS = {
     "outbox.fallback": False,
-    "classes.code.resend_limit": 8,
-    "classes.security.resend_limit": 8,
     "network.proxy": "env",
 }
 # Seconds that a node needs after the grace period to record interrupted calls and exit.

@@ -41,11 +41,6 @@ config: |
   [log]
   format = "json"
 
-  # For codes and security alerts, another copy is better than giving up during an outage.
-  [classes]
-  code.resend_limit = 8
-  security.resend_limit = 8
-
   # A required class, so that no opt-out blocks a password reset that arrives over SMTP.
   [integrations.smtp]
   class = "receipt"

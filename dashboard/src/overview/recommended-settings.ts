@@ -26,8 +26,6 @@ const CAP = {
   on_limit: "defer",
 };
 const CAPPED_CLASSES = ["transactional", "digest", "marketing"];
-const URGENT_CLASSES = ["code", "security"];
-const URGENT_RESEND_LIMIT = 8;
 
 /** Leaves out what the file or a variable sets, and what is already in effect. */
 const pending = (changes: Change[]): Change[] =>
@@ -53,13 +51,6 @@ function capChanges(settings: Settings): Change[] {
   );
   const classChanges = pending(classes.map((entry) => ({ entry, values: { caps: [CAP_NAME] } })));
   return classChanges.length && !exists(cap) ? [{ entry: cap, values: CAP }, ...classChanges] : classChanges;
-}
-
-function resendChanges(settings: Settings): Change[] {
-  const classes = entriesOf(settings, "classes").filter(
-    ({ name, stored }) => URGENT_CLASSES.includes(name) && !("resend_limit" in stored),
-  );
-  return pending(classes.map((entry) => ({ entry, values: { resend_limit: URGENT_RESEND_LIMIT } })));
 }
 
 function environmentChanges(settings: Settings): Change[] {
@@ -90,12 +81,6 @@ export function recommendationsFor(settings: Settings, hasProvider: boolean): Re
       text: "Their API keys get in-app inboxes of their own. In a new staging environment, as in test, all other messages go to the outbox.",
       action: "Prepare both",
       changes: environmentChanges(settings),
-    },
-    {
-      title: "Keep trying urgent messages during an outage",
-      text: `If a provider does not say whether it took a login code or a security message, Belfry resends it up to ${URGENT_RESEND_LIMIT} times. The person may get extra copies.`,
-      action: "Allow more resends",
-      changes: resendChanges(settings),
     },
     {
       title: "Limit how much one person gets",

@@ -60,10 +60,6 @@ config: |
   proxy = "env"
   [sandbox]
   processes = 2
-  # For codes and security alerts, another copy is better than giving up during an outage.
-  [classes]
-  code.resend_limit = 8
-  security.resend_limit = 8
 
 # Time that in-flight calls get to finish when a node stops. The pod's termination grace period is 20 seconds longer.
 shutdownGraceSeconds: 25

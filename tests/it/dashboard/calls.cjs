@@ -184,7 +184,6 @@ async function checklistAppliesWhatInitWrites({ page, api, open, click, sees }) 
     await button.waitFor({ state: "detached" });
   };
   await apply("Prepare both");
-  await apply("Allow more resends");
   await apply("Add the cap");
   assert.equal(await page.getByText("Recommended settings").count(), 0);
   // Nothing is sent through this provider. With it, a channel that has none is likely to be a mistake.
@@ -199,8 +198,6 @@ async function checklistAppliesWhatInitWrites({ page, api, open, click, sees }) 
     "environments.test": { inbox: true },
     "environments.staging": { outbox: true, inbox: true },
     "caps.per_recipient": { ...cap, on_limit: "defer" },
-    "classes.code": { resend_limit: 8 },
-    "classes.security": { resend_limit: 8 },
     "classes.receipt": {},
     "outbox.fallback": { value: false },
   };
