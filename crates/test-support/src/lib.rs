@@ -7,6 +7,7 @@ pub mod apns_sim;
 #[cfg(feature = "brokers")]
 pub mod broker;
 pub mod clock;
+pub mod exim;
 pub mod fcm_sim;
 pub mod fetch;
 pub mod golden;

@@ -1,4 +1,4 @@
-//! Sends through Postfix and Dovecot, then reads the emails back over IMAP and compares them.
+//! Sends through Postfix and Dovecot, or Exim, and checks what reaches the mailbox.
 
 use std::sync::Arc;
 
@@ -7,9 +7,12 @@ use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::{Outcome, ReasonCode};
 use belfry_email::smtp::SmtpProvider;
 use belfry_email::smtp::config::SmtpConfig;
+use belfry_test_support::exim::Exim;
 use belfry_test_support::mail::check::{check_emails, expected_fields};
 use belfry_test_support::mail_server::{MailServer, PASSWORD};
 use belfry_test_support::size::sized;
+use belfry_test_support::smtp_stub::TIMEOUT;
+use belfry_test_support::wait::wait_until;
 use futures::StreamExt as _;
 
 use crate::building::{generate_dkim_config, sample_mails};
@@ -83,4 +86,23 @@ async fn a_real_server_returns_its_queue_id_and_rejects_an_unknown_mailbox() {
         panic!("no queue id");
     };
     assert!(server.logs().contains(&format!("{queue_id}: ")), "{queue_id}");
+}
+
+#[tokio::test]
+async fn slow_exim_holds_no_email_back_unless_a_connection_may_carry_more_than_ten() {
+    for (messages, delivered_count) in [(None, 25), (Some(500), 10)] {
+        let exim = Exim::start();
+        let mut config = smtp_config(&exim.url());
+        config.reuse.messages = messages;
+        let provider = SmtpProvider::new(&config).unwrap();
+        for index in 0..25 {
+            let outcome =
+                send(&provider, &outgoing_with_key(&format!("n{index}"), plain_email(), "ann@example.com")).await;
+            assert_eq!(outcome.kind(), OutcomeKind::Accepted, "{outcome:?} {}", exim.log());
+        }
+        wait_until("Exim has delivered or held each email", TIMEOUT, || {
+            (exim.delivered_count() + exim.log().matches("no immediate delivery").count() == 25).then_some(())
+        });
+        assert_eq!(exim.delivered_count(), delivered_count, "{}", exim.log());
+    }
 }
