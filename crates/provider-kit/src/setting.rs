@@ -26,6 +26,13 @@ impl ConfigError {
         Self { stored_problem: Some(problem.into()), ..self }
     }
 
+    /// Reports the error under `table`, for a section that is nested there and so has other keys than usual.
+    #[must_use]
+    pub fn within(self, table: &'static str) -> Self {
+        let stored_problem = format!("{} {}", self.key.trim_end_matches("_file"), self.clone().into_message(true));
+        Self { key: table, problem: format!("{} {}", self.key, self.problem), stored_problem: Some(stored_problem) }
+    }
+
     #[must_use]
     pub fn into_message(self, is_stored: bool) -> String {
         self.stored_problem.filter(|_| is_stored).unwrap_or(self.problem)

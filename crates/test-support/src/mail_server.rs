@@ -232,7 +232,7 @@ ssl = yes
 ssl_cert = <{root}/dovecot/cert.pem
 ssl_key = <{root}/dovecot/key.pem
 disable_plaintext_auth = no
-auth_mechanisms = plain login
+auth_mechanisms = plain login xoauth2
 first_valid_uid = 1
 mail_location = maildir:{root}/mail/%u
 passdb {{

@@ -15,7 +15,8 @@ const EXPANDED_TABLES: [&str; 5] = ["receipts", "receipts.imap", "timeouts", "re
 const MULTILINE_SECRETS: [&str; 6] = ["key", "service_account", "vapid_key", "keys", "dkim_key", "client_key"];
 /// Optional in the file, where the machine's credentials are the default.
 const AWS_KEYS: [&str; 2] = ["access_key_id", "secret_access_key"];
-const PEM_KEYS: [&str; 5] = ["ca", "certificate", "client_certificate", "oauth2.ca", "receipts.imap.ca"];
+const PEM_KEYS: [&str; 6] =
+    ["ca", "certificate", "client_certificate", "oauth2.ca", "receipts.imap.ca", "receipts.imap.oauth2.ca"];
 /// The file needs a key, but a stored provider gets one.
 const VAPID_KEY_DESCRIPTION: &str = "Belfry generates one for a new provider. Give your own, in PEM, only if browsers \
     have already subscribed with it: a subscription stops working when the key changes.";

@@ -16,6 +16,7 @@ const PROVIDER_KEYS: &str = "kind url from auth vendor helo ca connections strea
     hosts per_endpoint retention max_messages origins oauth2.token_url oauth2.client_id oauth2.scope oauth2.ca \
     receipts.kind receipts.topics receipts.configuration_set receipts.public_key receipts.return_path receipts.wait \
     receipts.imap.url receipts.imap.ca receipts.imap.folder receipts.imap.poll_interval receipts.imap.delete \
+    receipts.imap.oauth2.token_url receipts.imap.oauth2.client_id receipts.imap.oauth2.scope receipts.imap.oauth2.ca \
     receipts.auth receipts.header receipts.timestamp_header receipts.signed receipts.items_pointer \
     receipts.reference_pointer receipts.id_pointer receipts.status_pointer receipts.accepted receipts.delivered \
     receipts.failed receipts.errors replies.items_pointer replies.from_pointer replies.to_pointer replies.text_pointer \
@@ -24,7 +25,8 @@ const PROVIDER_KEYS: &str = "kind url from auth vendor helo ca connections strea
 /// The secrets that are sent to a server, or that make what is sent to it.
 const CREDENTIALS: &str = "password api_key secret_access_key key service_account access_token auth_token app_secret \
     verify_token secret telegram_token client_secret oauth2.client_secret oauth2.refresh_token receipts.secret \
-    receipts.imap.password replies.token api_key_secret";
+    receipts.imap.password receipts.imap.oauth2.client_secret receipts.imap.oauth2.refresh_token replies.token \
+    api_key_secret";
 /// The secrets that only sign, and so are of no use to another server.
 const SIGNING_KEYS: &str = "vapid_key keys client_key";
 const CLASS_KEYS: &str = "guarantee priority expiry retry resend_limit lease dedup_window receipt_window \

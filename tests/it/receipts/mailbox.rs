@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use belfry_test_support::api_stub::{ApiReply, ApiStub};
 use belfry_test_support::mail_server::{MailServer, PASSWORD};
 use belfry_test_support::programs::{python, stdout_of};
 use belfry_test_support::wait::wait_until;
+use serde_json::json;
 
 use super::{base_config, email_request, list_suppressions, new_runtime, receipt_count};
 use crate::server::LiveServer;
@@ -82,4 +84,23 @@ fn slow_a_real_bounce_is_read_once_from_a_real_mailbox_that_was_unavailable_at_f
         "{}",
         mail_server.logs()
     );
+}
+
+/// Dovecot checks an XOAUTH2 token like a password.
+#[test]
+fn slow_a_mailbox_is_read_with_an_oauth_token_that_is_replaced_once_it_is_refused() {
+    let mail_server = MailServer::start();
+    let token =
+        |text: &str| ApiReply::json(200, &json!({"access_token": text, "token_type": "Bearer", "expires_in": 3600}));
+    let token_server = ApiStub::start([token("revoked"), token(PASSWORD)]);
+    let oauth2 = format!(
+        "oauth2 = {{ token_url = '{}', client_id = 'app', client_secret_file = '{{dir}}/imap' }}",
+        token_server.url
+    );
+    let config = imap_receipts_config(&mail_server, "imap", &mail_server.imap_address(), "");
+    let config = config.replace("password_file = '{dir}/imap'", &oauth2);
+    let server = LiveServer::start(new_runtime(), &config, &[("imap", "client secret")]);
+    let id = server.send("k", &email_request("receipt", "ann@gone.test"));
+    server.wait_for_deliveries(&id, "the email bounces", |delivery| delivery["state"] == "bounced");
+    assert_eq!(token_server.requests().len(), 2);
 }

@@ -114,7 +114,7 @@ impl EmailApiConfig for GraphConfig {
 
     fn load_secrets(&mut self, loader: &mut dyn SecretLoader) {
         loader.load_text("ca", &mut self.ca, self.ca_file.as_deref());
-        self.oauth2.load_secrets(loader);
+        self.oauth2.load_secrets("oauth2", loader);
         if let Some(receipts) = &mut self.receipts {
             receipts.load_secrets(loader);
         }

@@ -2,14 +2,17 @@
 
 use std::fmt::Debug;
 use std::path::Path;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_core::crypto::mail_mark::MarkKey;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::mail_receipts::MailReceiptSource;
+use belfry_core::system::SystemClock;
 use belfry_domain::ChannelKind;
 use belfry_provider_kit::https::{HttpsClient, HttpsSettings, HttpsTimeouts, common};
 use belfry_provider_kit::kind::{
-    BuildContext, BuiltProvider, ProviderKind, SecretLoader, Starter, describe_probe_result,
+    BuildContext, BuiltProvider, ProviderKind, RetainedState, SecretLoader, Starter, describe_probe_result,
 };
 use belfry_provider_kit::setting::{CA_SETTING, ConfigError, config_error, zero_value_errors};
 use serde::{Deserialize, Serialize};
@@ -88,7 +91,7 @@ impl<C: EmailApiConfig> EmailApiKind<C> {
             api: self.0.build_api(context)?,
             client: settings.build_client()?,
             sender: settings.parse_sender()?,
-            receipts: settings.build_receipts::<C::Api>()?,
+            receipts: settings.build_receipts::<C::Api>(context.clock.clone(), context.retained_state)?,
             mark_key: None,
             clock: context.clock.clone(),
         })
@@ -124,7 +127,7 @@ impl<C: EmailApiConfig> ProviderKind for EmailApiKind<C> {
             errors.extend(settings.build_client().err());
         }
         errors.extend(zero_errors);
-        errors.extend(settings.build_receipts::<C::Api>().err());
+        errors.extend(settings.build_receipts::<C::Api>(Arc::new(SystemClock), &RetainedState::default()).err());
         errors
     }
 
@@ -170,7 +173,11 @@ impl CommonSettings<'_> {
         MailSender::parse(self.from).map_err(|error| config_error("from", error.to_string()))
     }
 
-    fn build_receipts<A: EmailApi>(&self) -> Result<Option<MailReceipts>, ConfigError> {
+    fn build_receipts<A: EmailApi>(
+        &self,
+        clock: Arc<dyn Clock>,
+        state: &RetainedState,
+    ) -> Result<Option<MailReceipts>, ConfigError> {
         let Some(config) = self.receipts else { return Ok(None) };
         let kind = config.kind.unwrap_or(A::RECEIPTS_KIND);
         // `Signed` and `Mail` receipts need only the tracking mark in the email's header, so they work with every
@@ -183,6 +190,6 @@ impl CommonSettings<'_> {
             let problem = format!("applies only to SMTP: {} chooses the envelope sender", A::NAME);
             return Err(config_error("receipts.return_path", problem));
         }
-        MailReceipts::new(&ReceiptsConfig { kind: Some(kind), ..config.clone() }).map(Some)
+        MailReceipts::new(&ReceiptsConfig { kind: Some(kind), ..config.clone() }, clock, state).map(Some)
     }
 }

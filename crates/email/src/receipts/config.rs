@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use belfry_core::text::duration::ConfigDuration;
 use belfry_provider_kit::kind::SecretLoader;
+use belfry_provider_kit::oauth2::OAuth2Config;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
@@ -63,6 +64,9 @@ impl ReceiptsConfig {
         if let Some(imap) = &mut self.imap {
             loader.load_password("receipts.imap.password", &mut imap.password, imap.password_file.as_deref());
             loader.load_text("receipts.imap.ca", &mut imap.ca, imap.ca_file.as_deref());
+            if let Some(oauth2) = &mut imap.oauth2 {
+                oauth2.load_secrets("receipts.imap.oauth2", loader);
+            }
         }
     }
 }
@@ -76,6 +80,9 @@ pub struct ImapConfig {
     pub password: Option<SecretString>,
     #[serde(default)]
     pub password_file: Option<PathBuf>,
+    /// Obtains and renews the token for XOAUTH2, in place of a password.
+    #[serde(default)]
+    pub oauth2: Option<OAuth2Config>,
     /// PEM file with additional trusted root certificates. If set, TLS is required on loopback too.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,

@@ -1,6 +1,8 @@
 //! Reads bounces and complaints from IMAP. A message is flagged only after its report has been recorded, so a crash
 //! in between causes it to be read again and never loses it.
 
+mod login;
+
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,15 +11,17 @@ use async_imap::error::Error;
 use async_imap::types::Flag;
 use async_imap::{Client, Session};
 use async_trait::async_trait;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::mail_receipts::{BounceMailbox, MailReceipt, MailboxError, MailboxSession};
+use belfry_provider_kit::kind::RetainedState;
 use belfry_provider_kit::setting::{ConfigError, config_error};
 use futures::TryStreamExt as _;
 use rustls::pki_types::ServerName;
-use secrecy::{ExposeSecret as _, SecretString};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use self::login::ImapLogin;
 use super::config::ImapConfig;
 use super::returned_mail::{self, MAX_PARSED_BYTES};
 use crate::smtp::settings::{MailServerUrl, build_tls_config};
@@ -39,12 +43,12 @@ pub(super) struct ImapMailbox {
     server_url: MailServerUrl,
     server_name: ServerName<'static>,
     user: String,
-    password: SecretString,
+    login: ImapLogin,
     tls_connector: TlsConnector,
 }
 
 impl ImapMailbox {
-    pub fn new(config: &ImapConfig) -> Result<Self, ConfigError> {
+    pub fn new(config: &ImapConfig, clock: Arc<dyn Clock>, state: &RetainedState) -> Result<Self, ConfigError> {
         let server_url = MailServerUrl::parse_with_scheme(&config.url, "imap", [143, 993])
             .map_err(|problem| config_error(URL_CONFIG_KEY, problem))?;
         let ca_key = if config.ca_file.is_some() { "receipts.imap.ca_file" } else { "receipts.imap.ca" };
@@ -63,7 +67,7 @@ impl ImapMailbox {
                 .user
                 .clone()
                 .ok_or(config_error(URL_CONFIG_KEY, "must include a user name: imaps://user@host"))?,
-            password: config.password.clone().ok_or(config_error("receipts.imap.password_file", "is missing"))?,
+            login: ImapLogin::new(config, clock, state)?,
             config: config.clone(),
             server_url,
             tls_connector: TlsConnector::from(Arc::new(tls_config)),
@@ -116,8 +120,7 @@ impl BounceMailbox for ImapMailbox {
 
     async fn open_session(&self) -> Result<Box<dyn MailboxSession>, MailboxError> {
         let client = self.connect().await?;
-        let mut session =
-            run_step("the credentials were rejected", client.login(&self.user, self.password.expose_secret())).await?;
+        let mut session = self.login.log_in(client, &self.user).await?;
         let folder = run_step("the folder cannot be opened", session.select(&self.config.folder)).await?;
         let allows_processed_keyword = |flag: &Flag<'_>| match flag {
             Flag::Custom(name) => name.eq_ignore_ascii_case(PROCESSED_KEYWORD),

@@ -15,13 +15,16 @@ pub(crate) mod sns;
 mod status;
 pub mod tracking;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::mail_mark::DeliveryMark;
 use belfry_core::ports::callback::Callback;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::mail_receipts::{BounceMailbox, MailReceiptError, MailReceiptSource, ReceiptPayload};
 use belfry_domain::UnixMs;
+use belfry_provider_kit::kind::RetainedState;
 use belfry_provider_kit::setting::{ConfigError, config_error};
 use http::header::CONTENT_TYPE;
 
@@ -59,8 +62,8 @@ pub(super) struct MailReceipts {
 }
 
 impl MailReceipts {
-    /// Validates the configuration without connecting.
-    pub fn new(config: &ReceiptsConfig) -> Result<Self, ConfigError> {
+    /// Validates the configuration without connecting. `clock` and `state` serve the mailbox's OAuth tokens.
+    pub fn new(config: &ReceiptsConfig, clock: Arc<dyn Clock>, state: &RetainedState) -> Result<Self, ConfigError> {
         let kind = config.kind.ok_or_else(|| {
             config_error(
                 "receipts.kind",
@@ -92,7 +95,7 @@ impl MailReceipts {
             configuration_set: config.configuration_set.clone(),
             return_path: config.return_path.as_deref().map(parse_return_path).transpose()?,
             receipt_wait: config.wait.map_or(default_wait, |wait| wait.0),
-            imap: config.imap.as_ref().map(ImapMailbox::new).transpose()?,
+            imap: config.imap.as_ref().map(|imap| ImapMailbox::new(imap, clock, state)).transpose()?,
         })
     }
 

@@ -34,7 +34,7 @@ impl ProviderKind for SmtpConfig {
         loader.load_text("ca", &mut self.ca, self.ca_file.as_deref());
         loader.load_password("password", &mut self.password, self.password_file.as_deref());
         if let Some(oauth2) = &mut self.oauth2 {
-            oauth2.load_secrets(loader);
+            oauth2.load_secrets("oauth2", loader);
         }
         if let Some(dkim) = &mut self.dkim {
             // Unlike other secrets, the variable may be set together with the file, and replaces it.

@@ -70,7 +70,7 @@ impl SmtpProvider {
         clock: Arc<dyn Clock>,
         retained_state: &RetainedState,
     ) -> Result<Self, ConfigError> {
-        let settings = Arc::new(SmtpSettings::from_config(config)?);
+        let settings = Arc::new(SmtpSettings::from_config(config, clock.clone(), retained_state)?);
         let login = LoginSource::new(config, settings.login.as_ref(), clock, retained_state)?;
         Ok(Self {
             pool: SmtpPool::new(settings.clone()),

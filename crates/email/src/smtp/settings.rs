@@ -4,8 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use belfry_core::message::mail::header_name_error;
+use belfry_core::ports::clock::Clock;
+use belfry_core::system::SystemClock;
 use belfry_core::text::file;
 use belfry_core::tls::{client_config_builder, system_roots};
+use belfry_provider_kit::kind::RetainedState;
 use belfry_provider_kit::oauth2::OAuth2Config;
 use belfry_provider_kit::setting::{CA_SETTING, ConfigError, config_error, zero_value_errors};
 use rustls::pki_types::pem::PemObject as _;
@@ -83,12 +86,16 @@ impl SmtpSettings {
         errors.extend(resolve_helo_name(config.helo.as_deref(), &[]).err());
         errors.extend(parse_sender(&config.from).err());
         errors.extend(config.dkim.as_ref().and_then(|dkim| load_dkim_signer(dkim).err()));
-        errors.extend(config.receipts.as_ref().and_then(|receipts| MailReceipts::new(receipts).err()));
+        errors.extend(
+            config.receipts.as_ref().and_then(|receipts| {
+                MailReceipts::new(receipts, Arc::new(SystemClock), &RetainedState::default()).err()
+            }),
+        );
         errors.extend(config.idempotency.as_ref().and_then(|settings| validate_idempotency(settings).err()));
         errors
     }
 
-    pub fn from_config(config: &SmtpConfig) -> Result<Self, ConfigError> {
+    pub fn from_config(config: &SmtpConfig, clock: Arc<dyn Clock>, state: &RetainedState) -> Result<Self, ConfigError> {
         let server_url = MailServerUrl::parse(&config.url).map_err(|problem| config_error("url", problem))?;
         let server_name = parse_server_name(&server_url.host)?;
         if config.connections == 0 {
@@ -119,7 +126,7 @@ impl SmtpSettings {
             },
             pool_config: config.reuse.clone(),
             max_connections: usize::from(config.connections),
-            receipts: config.receipts.as_ref().map(MailReceipts::new).transpose()?,
+            receipts: config.receipts.as_ref().map(|receipts| MailReceipts::new(receipts, clock, state)).transpose()?,
             idempotency: config.idempotency.as_ref().map(validate_idempotency).transpose()?,
         })
     }
@@ -308,7 +315,7 @@ mod tests {
     }
 
     fn error_key(config: &SmtpConfig) -> Option<&'static str> {
-        SmtpSettings::from_config(config).err().map(|error| error.key)
+        SmtpSettings::from_config(config, Arc::new(SystemClock), &RetainedState::default()).err().map(|error| error.key)
     }
 
     #[test]

@@ -45,11 +45,12 @@ pub struct OAuth2Config {
 }
 
 impl OAuth2Config {
-    /// Loads the secrets of this section.
-    pub fn load_secrets(&mut self, loader: &mut dyn SecretLoader) {
-        loader.load_text("oauth2.ca", &mut self.ca, self.ca_file.as_deref());
-        loader.load_secret("oauth2.client_secret", &mut self.client_secret, self.client_secret_file.as_deref());
-        loader.load_secret("oauth2.refresh_token", &mut self.refresh_token, self.refresh_token_file.as_deref());
+    /// Loads the secrets of this section, whose key is `section`.
+    pub fn load_secrets(&mut self, section: &str, loader: &mut dyn SecretLoader) {
+        let key = |name: &str| format!("{section}.{name}");
+        loader.load_text(&key("ca"), &mut self.ca, self.ca_file.as_deref());
+        loader.load_secret(&key("client_secret"), &mut self.client_secret, self.client_secret_file.as_deref());
+        loader.load_secret(&key("refresh_token"), &mut self.refresh_token, self.refresh_token_file.as_deref());
     }
 
     /// Returns every invalid setting, without connecting.
