@@ -104,3 +104,23 @@ fn slow_a_mailbox_is_read_with_an_oauth_token_that_is_replaced_once_it_is_refuse
     server.wait_for_deliveries(&id, "the email bounces", |delivery| delivery["state"] == "bounced");
     assert_eq!(token_server.requests().len(), 2);
 }
+
+#[test]
+fn slow_a_folder_is_found_by_its_plain_or_its_encoded_name() {
+    let mail_server = MailServer::start();
+    let script = "import imaplib, sys\nbox = imaplib.IMAP4(*sys.argv[1].split(':')); box.login('li@example.com', sys.argv[2])\n\
+                for name in ['A&-B', 'R&APw-ck']: box.create(name); box.append(name, None, None, b'Subject: x\\r\\n\\r\\nx')";
+    for folders in [["A&B", "Rück"], ["A&-B", "R&APw-ck"]] {
+        stdout_of(python(script).args([&mail_server.imap_address(), PASSWORD]));
+        for folder in folders {
+            let config = imap_receipts_config(
+                &mail_server,
+                "imap",
+                &mail_server.imap_address(),
+                &format!("folder = '{folder}'"),
+            );
+            let server = LiveServer::start(new_runtime(), &config, &[("imap", PASSWORD)]);
+            wait_until(folder, TIMEOUT, || (receipt_count(&server, "unmarked") > 0).then_some(()));
+        }
+    }
+}

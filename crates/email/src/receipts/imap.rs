@@ -8,9 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_imap::error::Error;
-use async_imap::types::Flag;
+use async_imap::types::{Flag, Mailbox};
 use async_imap::{Client, Session};
 use async_trait::async_trait;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
+use base64::{Engine as _, alphabet};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::mail_receipts::{BounceMailbox, MailReceipt, MailboxError, MailboxSession};
 use belfry_provider_kit::kind::RetainedState;
@@ -57,8 +59,8 @@ impl ImapMailbox {
         if config.poll_interval.0.is_zero() {
             return Err(config_error("receipts.imap.poll_interval", "must be greater than zero, such as \"30s\""));
         }
-        if config.folder.is_empty() || !config.folder.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
-            return Err(config_error("receipts.imap.folder", "must be an ASCII folder name, such as \"INBOX\""));
+        if config.folder.is_empty() || config.folder.contains(char::is_control) {
+            return Err(config_error("receipts.imap.folder", "must be a folder name, such as \"INBOX\""));
         }
         Ok(Self {
             server_name: ServerName::try_from(server_url.host.clone())
@@ -102,6 +104,29 @@ impl ImapMailbox {
     }
 }
 
+/// An ASCII name is first tried as it is, because the configuration may have it encoded already.
+async fn select_folder(session: &mut Session<Box<dyn ImapStream>>, name: &str) -> Result<Mailbox, MailboxError> {
+    const PROBLEM: &str = "the folder cannot be opened";
+    if name.is_ascii()
+        && name.contains('&')
+        && let Ok(folder) = run_step(PROBLEM, session.select(name)).await
+    {
+        return Ok(folder);
+    }
+    run_step(PROBLEM, session.select(to_modified_utf7(name))).await
+}
+
+/// Encodes a folder's name (RFC 3501, 5.1.3).
+fn to_modified_utf7(name: &str) -> String {
+    const BASE64: GeneralPurpose = GeneralPurpose::new(&alphabet::IMAP_MUTF7, NO_PAD);
+    let units = Vec::from_iter(name.encode_utf16());
+    let encode_run = |run: &[u16]| match run[0] {
+        ..0x80 => String::from_utf16_lossy(run).replace('&', "&-"),
+        _ => format!("&{}-", BASE64.encode(Vec::from_iter(run.iter().flat_map(|unit| unit.to_be_bytes())))),
+    };
+    units.chunk_by(|a, b| (*a < 0x80) == (*b < 0x80)).map(encode_run).collect()
+}
+
 /// Runs one IMAP operation under `STEP_TIMEOUT`, and replaces its error with `error_message`.
 async fn run_step<T, E>(
     error_message: &'static str,
@@ -121,7 +146,7 @@ impl BounceMailbox for ImapMailbox {
     async fn open_session(&self) -> Result<Box<dyn MailboxSession>, MailboxError> {
         let client = self.connect().await?;
         let mut session = self.login.log_in(client, &self.user).await?;
-        let folder = run_step("the folder cannot be opened", session.select(&self.config.folder)).await?;
+        let folder = select_folder(&mut session, &self.config.folder).await?;
         let allows_processed_keyword = |flag: &Flag<'_>| match flag {
             Flag::Custom(name) => name.eq_ignore_ascii_case(PROCESSED_KEYWORD),
             other => *other == Flag::MayCreate,
@@ -196,5 +221,17 @@ impl MailboxSession for ImapPollSession {
                 .await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn folder_names_are_encoded_in_modified_utf7() {
+        let names = ["INBOX", "Bounces & complaints", "Rückläufer", "~peter/mail/台北/日本語"];
+        let expected = ["INBOX", "Bounces &- complaints", "R&APw-ckl&AOQ-ufer", "~peter/mail/&U,BTFw-/&ZeVnLIqe-"];
+        assert_eq!(names.map(to_modified_utf7), expected);
     }
 }
