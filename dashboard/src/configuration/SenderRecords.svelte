@@ -95,7 +95,8 @@
 <div class="row spread">
   <small class="advice">
     Publish these at the domain’s DNS host. Add a DMARC record only if neither this domain nor a parent domain has one,
-    because it would replace that policy.
+    because it would replace that policy. The domain of the email provider’s own sender also needs an SPF record that
+    includes the relay.
     {#if !records.some(({ purpose }) => purpose === "dkim")}
       A DKIM record is shown only if Belfry has a key for the domain and an SMTP provider.
     {/if}

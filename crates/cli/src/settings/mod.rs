@@ -289,6 +289,9 @@ fn format_notes(entry: &SettingView) -> String {
             text += "Publish it only if neither this domain nor a parent domain has a DMARC record.\n";
         }
     }
+    if !entry.dns_records.is_empty() {
+        text += "\nThe domain of the email provider's own sender also needs an SPF record that includes the relay.\n";
+    }
     text
 }
 
