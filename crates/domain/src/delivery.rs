@@ -135,6 +135,10 @@ pub struct Delivery {
     /// When the delivery may next be claimed (in waiting states).
     pub due_at: UnixMs,
     pub expires_at: UnixMs,
+    /// An email's `Date`. It follows `due_at` until the first attempt of a send. Absent if the email was accepted
+    /// before store format 0.8, and so has the date of its request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email_date: Option<UnixMs>,
     /// How long a claim lasts unless renewed.
     #[serde(rename = "lease_ms", with = "duration_ms")]
     pub lease: Duration,
@@ -260,6 +264,7 @@ impl Delivery {
             created_at: plan.created_at,
             due_at,
             expires_at: plan.expires_at,
+            email_date: None,
             lease: plan.lease,
             ended_at: None,
             receipt_until: None,
@@ -282,6 +287,13 @@ impl Delivery {
             clicked_at: None,
             unsubscribed_at: None,
             engagement_nonce: None,
+        }
+    }
+
+    /// Dates a waiting email to when it is due, unless a call has used its date: a retry must have the same bytes.
+    pub(crate) fn refresh_email_date(&mut self) {
+        if self.state.is_waiting() && self.attempts == 0 && !self.this_send_may_have_arrived() {
+            self.email_date = self.email_date.map(|_| self.due_at);
         }
     }
 

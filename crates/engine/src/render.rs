@@ -82,7 +82,7 @@ pub(super) async fn render_message(
         }),
         signing_keys: Vec::new(),
         message_key: notification.message_key(delivery.send),
-        created_at: notification.created_at,
+        date: delivery.email_date.unwrap_or(notification.created_at),
         expires_at: delivery.expires_at,
         address: rendered.address,
         seen_token: matches!(rendered.message, RenderedContent::Push { .. })

@@ -5,7 +5,7 @@ use std::sync::Weak;
 use belfry_core::observe::AcceptTrace;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{AcceptResult, PlannedNotification};
-use belfry_domain::{ChannelKind, NotificationId};
+use belfry_domain::{ChannelKind, Delivery, NotificationId};
 use belfry_request::caller::Caller;
 
 use crate::Candidate;
@@ -104,7 +104,7 @@ impl IntakeService {
         if !due_entries.is_empty() {
             Box::pin(usage.record(&caller.owner(), &due_entries)).await;
         }
-        self.mark_origins(&mut batch).await;
+        self.plan_email_headers(&mut batch).await;
         let consent = self.check_consent(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;
         let mut summaries: Vec<IntentSummary> = batch
@@ -147,16 +147,22 @@ impl IntakeService {
         Ok(entries.collect())
     }
 
-    /// Lets emails carry their origin if a provider may send receipts for them.
-    pub(super) async fn mark_origins(&self, batch: &mut [PlannedNotification]) {
-        let has_email = |planned: &PlannedNotification| {
-            planned.deliveries.iter().any(|delivery| delivery.channel == ChannelKind::Email)
-        };
-        if batch.iter().any(has_email)
-            && (self.platform.policy)().providers.values().any(|provider| provider.adapter.mail_receipts().is_some())
-            && self.platform.format_permits("applying receipts after an email's record has expired").await
+    /// Gives emails the headers of this release, if the store's format allows it: the date at which they are due, and
+    /// their origin if a provider may send receipts for them.
+    pub(super) async fn plan_email_headers(&self, batch: &mut [PlannedNotification]) {
+        let is_email = |delivery: &Delivery| delivery.channel == ChannelKind::Email;
+        if !batch.iter().flat_map(|planned| &planned.deliveries).any(is_email)
+            || !self.platform.format_permits("the date and the origin of an email").await
         {
-            batch.iter_mut().for_each(|planned| planned.notification.marks_origin = has_email(planned));
+            return;
+        }
+        let policy = (self.platform.policy)();
+        let has_receipts = policy.providers.values().any(|provider| provider.adapter.mail_receipts().is_some());
+        for planned in batch {
+            for delivery in planned.deliveries.iter_mut().filter(|delivery| is_email(delivery)) {
+                delivery.email_date = Some(delivery.due_at);
+                planned.notification.marks_origin = has_receipts;
+            }
         }
     }
 

@@ -129,7 +129,7 @@ impl AlertPlan {
             message_key: Key::from_bytes(std::array::from_fn(|index| {
                 *ALERT_ID_PREFIX.get(index).unwrap_or(&key.as_bytes()[index])
             })),
-            created_at: timestamp,
+            date: timestamp,
             expires_at: timestamp.plus(Duration::from_secs(24 * 3_600)),
             address: target.address.clone(),
             message,

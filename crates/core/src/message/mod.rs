@@ -300,8 +300,8 @@ pub struct OutgoingMessage {
     pub send_key: Key,
     /// The unique id of this email, shared by its To, Cc and Bcc copies. Message-ID and MIME boundaries derive from it.
     pub message_key: Key,
-    /// When the intent was accepted. Used for Date and DKIM's `t=`, so that a resend has the same values.
-    pub created_at: UnixMs,
+    /// An email's Date and DKIM's `t=`. It is stored, so that a resend has the same values.
+    pub date: UnixMs,
     pub expires_at: UnixMs,
     pub address: Address,
     pub message: RenderedContent,

@@ -137,6 +137,7 @@ pub fn step(
     {
         new_address.address = None;
     }
+    builder.updated.refresh_email_date();
     builder.updated.rev += 1;
     let reached = builder.updated.stages().difference(delivery.stages());
     let miss_cause = |delivery| Subject::Delivery(delivery, context.outbox).miss_cause();

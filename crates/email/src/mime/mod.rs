@@ -115,7 +115,7 @@ pub fn build(
     let mime_message = assemble_mime(builder, mail, &message_key)?;
     let mut bytes = mime_message.formatted();
     if let Some(signer) = signer {
-        let signature = signer.sign(&bytes, outgoing.created_at).map_err(|_| MailBuildError::Signing)?;
+        let signature = signer.sign(&bytes, outgoing.date).map_err(|_| MailBuildError::Signing)?;
         bytes = [signature.as_bytes(), &bytes].concat();
     }
     Ok(BuiltMail { from: sender.address.clone(), to: envelope_to, needs_smtputf8, bytes })
@@ -184,7 +184,7 @@ fn builder_with_headers(
     address_headers: &AddressHeaders,
     provider_headers: &[(&str, String)],
 ) -> MessageBuilder {
-    let accepted_at = SystemTime::UNIX_EPOCH + Duration::from_millis(u64::try_from(outgoing.created_at.0).unwrap_or(0));
+    let date = SystemTime::UNIX_EPOCH + Duration::from_millis(u64::try_from(outgoing.date.0).unwrap_or(0));
     let mailbox_header = |name: &'static str, mailboxes: &[HeaderMailbox]| {
         let mailboxes = mailboxes.iter().map(|mailbox| (mailbox.name.as_deref(), mailbox.address.as_str()));
         pre_encoded_header(HeaderName::new_from_ascii_str(name), header::format_mailboxes(name, mailboxes))
@@ -195,7 +195,7 @@ fn builder_with_headers(
     );
     // lettre parses From to check that it is present, so give it the bare address as the raw value.
     let from_address = address_headers.from.address.as_str().to_owned();
-    let mut builder = Message::builder().envelope(placeholder_envelope()).header(Date::new(accepted_at)).raw_header(
+    let mut builder = Message::builder().envelope(placeholder_envelope()).header(Date::new(date)).raw_header(
         HeaderValue::dangerous_new_pre_encoded(HeaderName::new_from_ascii_str("From"), from_address, encoded_from),
     );
     for (name, mailboxes) in [

@@ -150,7 +150,7 @@ fn outgoing_message(intent_key: &str, address: &str) -> OutgoingMessage {
         sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: notification.message_key_v1(1),
-        created_at: UnixMs(1),
+        date: UnixMs(1),
         expires_at: UnixMs(i64::MAX),
         address: Address(address.to_owned()),
         message: RenderedContent::Sms { text: "hello".to_owned(), from: None },

@@ -118,6 +118,9 @@ struct StoredDelivery<'a> {
     /// Each one's hash, mask and last send.
     #[b(42)]
     former_addresses: Option<Vec<(Hex<'a>, &'a str, u32)>>,
+    /// Milliseconds after `created_at`, which is usually 0.
+    #[n(43)]
+    email_date_offset: Option<i64>,
 }
 
 #[derive(Encode, Decode)]
@@ -277,13 +280,17 @@ impl minicbor::encode::Write for ByteCount {
     }
 }
 
-pub fn encode_delivery_body(delivery: &Delivery, out: &mut Vec<u8>) {
-    let (state_until, state_reason) = match delivery.state {
+const fn state_details(state: &State) -> (Option<i64>, Option<&'static str>) {
+    match state {
         State::Scheduled { until } => (Some(until.0), None),
         State::Deferred { until, reason } => (Some(until.0), Some(reason.name())),
         State::Parked { reason } => (None, Some(reason.name())),
         _ => (None, None),
-    };
+    }
+}
+
+pub fn encode_delivery_body(delivery: &Delivery, out: &mut Vec<u8>) {
+    let (state_until, state_reason) = state_details(&delivery.state);
     let stored = StoredDelivery {
         id: (*delivery.id.0.as_bytes()).into(),
         channel: delivery.channel.name(),
@@ -328,6 +335,7 @@ pub fn encode_delivery_body(delivery: &Delivery, out: &mut Vec<u8>) {
         clicked_at: to_millis(delivery.clicked_at),
         unsubscribed_at: to_millis(delivery.unsubscribed_at),
         engagement_nonce: delivery.engagement_nonce,
+        email_date_offset: delivery.email_date.map(|at| at.0.wrapping_sub(delivery.created_at.0)),
         profile_age: delivery.profile_read_at.map(|at| delivery.created_at.0.wrapping_sub(at.0)),
         new_address: (delivery.new_address.as_deref())
             .map(|new| StoredNewAddress { address: new.address.as_deref(), link_token: new.link_token.as_deref() }),
@@ -365,13 +373,12 @@ pub fn decode_delivery_body(body: &[u8], header: DeliveryHeader) -> Result<Deliv
         stop_request: stored.stop.map(StoredStop::decode),
         digest_membership: stored.digest_membership.map(StoredDigestMembership::decode),
         endpoint_generation: stored.generation,
-        waiter: stored
-            .waiter
-            .map(|(run, reads_outcome)| Waiter { run: RunId(Key::from_bytes(run.into())), reads_outcome }),
+        waiter: stored.waiter.map(decode_waiter),
         opened_at: stored.opened_at.map(UnixMs),
         clicked_at: stored.clicked_at.map(UnixMs),
         unsubscribed_at: stored.unsubscribed_at.map(UnixMs),
         engagement_nonce: stored.engagement_nonce,
+        email_date: stored.email_date_offset.map(|offset| UnixMs(stored.created_at.wrapping_add(offset))),
         profile_read_at: stored.profile_age.map(|age| UnixMs(stored.created_at.wrapping_sub(age))),
         new_address: stored.new_address.map(|StoredNewAddress { address, link_token }| {
             Box::new(NewAddress { address: address.map(str::to_owned), link_token: link_token.map(str::to_owned) })
@@ -401,6 +408,10 @@ pub fn decode_delivery_body(body: &[u8], header: DeliveryHeader) -> Result<Deliv
         actions: stored.actions.unwrap_or_default().into_iter().map(StoredAction::decode).collect::<Result<_>>()?,
         timeline: decode_timeline(stored.timeline, stored.omitted_entry_count.unwrap_or_default())?,
     })
+}
+
+fn decode_waiter((run, reads_outcome): (ByteArray<12>, bool)) -> Waiter {
+    Waiter { run: RunId(Key::from_bytes(run.into())), reads_outcome }
 }
 
 fn decode_timeline(stored_entries: Vec<StoredTimelineEntry<'_>>, dropped_count: u32) -> Result<Timeline> {

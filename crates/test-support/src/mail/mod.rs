@@ -55,7 +55,7 @@ pub fn outgoing_with_key(key: &str, mail: EmailMessage, address: &str) -> Outgoi
         sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[notification.0.as_bytes(), &1_u32.to_be_bytes()]),
-        created_at: ACCEPTED_AT,
+        date: ACCEPTED_AT,
         expires_at: ACCEPTED_AT.plus(Duration::from_secs(3600)),
         address: Address(address.to_owned()),
         message: RenderedContent::Email(Box::new(mail)),

@@ -188,7 +188,7 @@ impl Credentials {
             channel,
             address: Address(address),
             message,
-            created_at,
+            date: created_at,
             expires_at,
             ..outgoing_email(plain_email())
         }

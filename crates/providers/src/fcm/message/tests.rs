@@ -24,7 +24,7 @@ fn sample_outgoing(key: &str) -> OutgoingMessage {
         sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[b"m"]),
-        created_at: NOW,
+        date: NOW,
         expires_at: NOW.plus(Duration::from_millis(3_600_900)),
         address: Address("abc:DEF".to_owned()),
         message: RenderedContent::Inbox { payload: String::new(), actors: None, app: None },

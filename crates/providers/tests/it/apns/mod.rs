@@ -100,7 +100,7 @@ fn push_with_payload(idempotency_key: &str, token: &str, payload: &str) -> Outgo
         sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[notification.0.as_bytes(), &1_u32.to_be_bytes()]),
-        created_at: UnixMs(START_TIME_SECS * 1000),
+        date: UnixMs(START_TIME_SECS * 1000),
         expires_at: UnixMs(START_TIME_SECS * 1000 + 3_600_001),
         address: Address(token.to_owned()),
         message: RenderedContent::Push { payload: payload.to_owned(), settings: PushSettings::default() },

@@ -138,7 +138,7 @@ pub fn push_with_payload(token: &str, idempotency_key: &str, payload: &str) -> O
         sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[notification.0.as_bytes()]),
-        created_at: UnixMs(START_TIME_SECS * 1000),
+        date: UnixMs(START_TIME_SECS * 1000),
         expires_at: UnixMs(START_TIME_SECS * 1000).plus(Duration::from_secs(3600)),
         address: Address(token.to_owned()),
         message: RenderedContent::Push { payload: payload.to_owned(), settings: PushSettings::default() },

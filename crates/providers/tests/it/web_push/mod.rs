@@ -154,7 +154,7 @@ fn push_with_payload(key: &str, address: &str, payload: &str) -> OutgoingMessage
         sealed_origin: None,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[notification.0.as_bytes(), &1_u32.to_be_bytes()]),
-        created_at: START,
+        date: START,
         expires_at: START.plus(HOUR),
         address: Address(address.to_owned()),
         message: RenderedContent::Push { payload: payload.to_owned(), settings: PushSettings::default() },
