@@ -83,6 +83,8 @@ pub(super) async fn render_message(
         signing_keys: Vec::new(),
         message_key: notification.message_key(delivery.send),
         date: delivery.email_date.unwrap_or(notification.created_at),
+        // An email from before store format 0.8 keeps the headers that it may have been sent with.
+        omits_utf8_addresses: delivery.email_date.is_some(),
         expires_at: delivery.expires_at,
         address: rendered.address,
         seen_token: matches!(rendered.message, RenderedContent::Push { .. })

@@ -30,6 +30,7 @@ macro_rules! warning_codes {
 warning_codes! {
     RequiredSuppressed = "required_suppressed",
     SmsTooLong = "sms_too_long",
+    ReplyToNeedsSmtputf8 = "reply_to_needs_smtputf8",
     RateLimitTooLow = "rate_limit_too_low",
     ContentNotRendered = "content_not_rendered",
     CodeMayUseStoredAddress = "code_may_use_stored_address",

@@ -52,6 +52,19 @@ pub(crate) fn check_placeholders(source: &ContentSource, warnings: &mut Warnings
     }
 }
 
+/// Warns about a Reply-To that only some mail servers take. Unlike such an address in To, it cannot be left out.
+pub(crate) fn check_reply_to(message: &RenderedContent, warnings: &mut Warnings) {
+    let RenderedContent::Email(mail) = message else { return };
+    let mut local_parts = mail.reply_to.iter().filter_map(|mailbox| Some(mailbox.email.0.rsplit_once('@')?.0));
+    if local_parts.any(|local_part| !local_part.is_ascii()) {
+        warnings.add(
+            WarningCode::ReplyToNeedsSmtputf8,
+            "The reply_to address has non-ASCII characters before the @, so servers without SMTPUTF8 will refuse the \
+             email. Use an ASCII address.",
+        );
+    }
+}
+
 /// Warns if a required message is suppressed on every channel. A copy to somebody else does not reach the recipient.
 pub(crate) fn check_suppressed(planned: &PlannedNotification, policy: &PolicySource, warnings: &mut Warnings) {
     let mut deliveries = planned.deliveries.iter();

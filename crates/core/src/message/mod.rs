@@ -302,6 +302,8 @@ pub struct OutgoingMessage {
     pub message_key: Key,
     /// An email's Date and DKIM's `t=`. It is stored, so that a resend has the same values.
     pub date: UnixMs,
+    /// Whether an email's copy to an ASCII address leaves out the To and Cc addresses that need SMTPUTF8.
+    pub omits_utf8_addresses: bool,
     pub expires_at: UnixMs,
     pub address: Address,
     pub message: RenderedContent,

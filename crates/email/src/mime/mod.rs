@@ -98,7 +98,7 @@ pub fn build(
     let envelope_to = EmailAddress::parse(&outgoing.address.0)
         .map_err(|reason| MailValidationError::Address { field: "address", reason })?;
     let original_sender = mail.original_headers.as_ref().and_then(|original| original.sender.as_ref());
-    let address_headers = AddressHeaders {
+    let mut address_headers = AddressHeaders {
         sender: original_sender.map(|mailbox| HeaderMailbox::parse("sender", mailbox)).transpose()?,
         reply_to: HeaderMailbox::parse_all("reply_to", &mail.reply_to)?,
         to: HeaderMailbox::parse_all("to", &mail.to)?,
@@ -107,6 +107,12 @@ pub fn build(
     };
     if address_headers.to.is_empty() && address_headers.cc.is_empty() {
         return Err(MailValidationError::MissingTo.into());
+    }
+    if outgoing.omits_utf8_addresses && !envelope_to.needs_smtputf8() {
+        // Otherwise this copy would bounce at any server without SMTPUTF8 (RFC 6531, 3.2).
+        for mailboxes in [&mut address_headers.to, &mut address_headers.cc] {
+            mailboxes.retain(|mailbox| !mailbox.address.needs_smtputf8());
+        }
     }
     let needs_smtputf8 =
         envelope_to.needs_smtputf8() || sender.address.needs_smtputf8() || address_headers.needs_smtputf8();
@@ -207,6 +213,10 @@ fn builder_with_headers(
         if !mailboxes.is_empty() {
             builder = builder.raw_header(mailbox_header(name, mailboxes));
         }
+    }
+    if address_headers.to.is_empty() && address_headers.cc.is_empty() {
+        let empty_group = "undisclosed-recipients:;".to_owned();
+        builder = builder.raw_header(pre_encoded_header(HeaderName::new_from_ascii_str("To"), empty_group));
     }
     let subject = header::encode_unstructured("Subject", &mail.subject);
     builder = builder.raw_header(pre_encoded_header(HeaderName::new_from_ascii_str("Subject"), subject)).raw_header(
