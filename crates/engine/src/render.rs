@@ -70,6 +70,7 @@ pub(super) async fn render_message(
     Ok(OutgoingMessage {
         channel: delivery.channel,
         class: delivery.class.clone(),
+        is_required: engine.policy().classes.get(&delivery.class).is_none_or(|class| class.required),
         tenant: notification.tenant.clone(),
         environment: notification.environment.clone(),
         notification: notification.id,

@@ -39,17 +39,32 @@ fn each_platform_gets_its_own_payload_format_without_mentions() {
         body
     };
     let body = send_and_capture(&slack, &format!("{}/s3cret", slack.url), "POST /s3cret");
-    assert_eq!(body, json!({"text": "&lt;!channel&gt; &amp; @everyone", "mrkdwn": false}));
+    assert_eq!(
+        body,
+        json!({"text": "&lt;!channel&gt; &amp; @everyone", "mrkdwn": false, "unfurl_links": false, "unfurl_media": false})
+    );
     let body = send_and_capture(
         &discord,
         &format!("{}/x?wait=false&thread_id=2", discord.url),
         "POST /x?thread_id=2&wait=true",
     );
-    assert_eq!(body, json!({"content": TEXT_WITH_MENTIONS, "allowed_mentions": {"parse": []}}));
+    assert_eq!(body, json!({"content": TEXT_WITH_MENTIONS, "allowed_mentions": {"parse": []}, "flags": 4}));
     let body = send_and_capture(&teams, &format!("{}/x?sig=s3cret", teams.url), "POST /x?sig=s3cret");
     assert_eq!(body["attachments"][0]["content"]["body"][0]["inlines"][0]["text"], TEXT_WITH_MENTIONS);
     let body = send_and_capture(&telegram, "telegram:-100", "POST /bot1:s3cret/sendMessage");
-    assert_eq!(body, json!({"chat_id": "-100", "text": TEXT_WITH_MENTIONS}));
+    assert_eq!(
+        body,
+        json!({"chat_id": "-100", "text": TEXT_WITH_MENTIONS, "link_preview_options": {"is_disabled": true}})
+    );
+}
+
+#[test]
+fn links_keep_their_previews_outside_required_classes() {
+    let (server, [.., telegram]) = start_with_mock_platforms();
+    let mut request = chat_notification("telegram:1");
+    request["class"] = json!("transactional");
+    server.send("k", &request);
+    assert_eq!(telegram.next_request().json(), json!({"chat_id": "1", "text": TEXT_WITH_MENTIONS}));
 }
 
 #[test]

@@ -136,6 +136,7 @@ impl AlertPlan {
             collapse_key: None,
             seen_token: None,
             sealed_origin: None,
+            is_required: false,
             omits_utf8_addresses: true,
             signing_keys: Vec::new(),
         }

@@ -293,6 +293,8 @@ pub struct OutgoingMessage {
     pub tenant: String,
     pub environment: String,
     pub class: String,
+    /// Whether the class is required. Its links may work only once, so a chat platform must not fetch them for a preview.
+    pub is_required: bool,
     pub notification: NotificationId,
     pub delivery: DeliveryId,
     pub send: u32,

@@ -23,7 +23,7 @@ use secrecy::ExposeSecret as _;
 
 use self::classify::classify;
 use self::config::{ChatConfig, ChatOrigins};
-use self::platform::ChatPlatform;
+use self::platform::{ChatPlatform, ChatPost};
 
 /// Prefix of a Telegram address, followed by a chat id or a channel's `@name`.
 const TELEGRAM_PREFIX: &str = "telegram:";
@@ -108,11 +108,9 @@ impl ChatProvider {
         let ChatTarget { platform, uri, client } = self
             .resolve_target(&outgoing.address)
             .map_err(|reason| Reason::with_detail(ReasonCode::NotAllowed, reason))?;
-        let body = platform.build_body(
-            text,
-            blocks.as_deref(),
-            outgoing.address.0.strip_prefix(TELEGRAM_PREFIX).unwrap_or_default(),
-        )?;
+        let chat_id = outgoing.address.0.strip_prefix(TELEGRAM_PREFIX).unwrap_or_default();
+        let post = ChatPost { text, blocks: blocks.as_deref(), chat_id, allows_previews: !outgoing.is_required };
+        let body = platform.build_body(post)?;
         Ok(match client.send(common::post_request(uri, common::JSON_CONTENT_TYPE, body), &|| call.commit()).await {
             Ok(response) => classify(platform, &response, self.clock.now()),
             Err(error) => error.to_outcome(),

@@ -15,6 +15,17 @@ pub(super) enum ChatPlatform {
     Telegram,
 }
 
+#[derive(Clone, Copy, Default)]
+pub(super) struct ChatPost<'a> {
+    pub text: &'a str,
+    /// Only for Slack.
+    pub blocks: Option<&'a str>,
+    /// Only for Telegram.
+    pub chat_id: &'a str,
+    pub allows_previews: bool,
+}
+
+const DISCORD_SUPPRESS_EMBEDS: u8 = 1 << 2;
 /// Host suffixes of Teams workflows (old and new) and Teams connectors.
 const TEAMS_HOST_SUFFIXES: [&str; 3] = [".logic.azure.com", ".api.powerplatform.com", ".webhook.office.com"];
 
@@ -41,13 +52,14 @@ impl ChatPlatform {
         }
     }
 
-    /// Builds the JSON body to post. `blocks` is only used for Slack, and `chat_id` for Telegram.
+    /// Builds the JSON body to post.
     ///
     /// # Errors
     /// The text exceeds the platform's limit. It is never truncated or split, because a partly sent message cannot be
     /// retried safely.
-    pub fn build_body(self, text: &str, blocks: Option<&str>, chat_id: &str) -> Result<String, Reason> {
-        let body = match self {
+    pub fn build_body(self, post: ChatPost<'_>) -> Result<String, Reason> {
+        let ChatPost { text, blocks, chat_id, allows_previews } = post;
+        let mut body = match self {
             Self::Slack => {
                 let mut body = json!({"text": slack::escape(text), "mrkdwn": false});
                 if let Some(blocks) = blocks.and_then(|blocks| serde_json::from_str(blocks).ok()) {
@@ -64,8 +76,15 @@ impl ChatPlatform {
                 json!({"type": "message", "attachments": [attachment]})
             }
             Self::Telegram => json!({"chat_id": chat_id, "text": text}),
+        };
+        match self {
+            _ if allows_previews => {}
+            Self::Slack => ["unfurl_links", "unfurl_media"].into_iter().for_each(|key| body[key] = false.into()),
+            Self::Discord => body["flags"] = DISCORD_SUPPRESS_EMBEDS.into(),
+            Self::Telegram => body["link_preview_options"] = json!({"is_disabled": true}),
+            Self::Teams => {}
         }
-        .to_string();
+        let body = body.to_string();
         let (size, limit, unit) = match self {
             Self::Slack => (text.chars().count(), slack::MAX_TEXT_CHARS, "characters"),
             Self::Discord => (text.chars().count(), 2_000, "characters"),
@@ -85,6 +104,10 @@ impl ChatPlatform {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn post_of(text: &str) -> ChatPost<'_> {
+        ChatPost { text, ..ChatPost::default() }
+    }
 
     #[test]
     fn only_official_hosts_match_a_platform() {
@@ -108,10 +131,10 @@ mod tests {
         for (platform, limit) in
             [(ChatPlatform::Slack, 40_000), (ChatPlatform::Discord, 2_000), (ChatPlatform::Telegram, 4_096)]
         {
-            assert!(platform.build_body(&"ö".repeat(limit), None, "1").is_ok());
-            assert_eq!(platform.build_body(&"ö".repeat(limit + 1), None, "1").unwrap_err().code, ReasonCode::TooLarge);
+            assert!(platform.build_body(post_of(&"ö".repeat(limit))).is_ok());
+            assert_eq!(platform.build_body(post_of(&"ö".repeat(limit + 1))).unwrap_err().code, ReasonCode::TooLarge);
         }
-        let reason = ChatPlatform::Teams.build_body(&"ö".repeat(14_000), None, "").unwrap_err();
+        let reason = ChatPlatform::Teams.build_body(post_of(&"ö".repeat(14_000))).unwrap_err();
         assert!(reason.detail.unwrap().ends_with("bytes exceeds the Microsoft Teams limit of 28000"));
     }
 }

@@ -148,6 +148,7 @@ fn outgoing_message(intent_key: &str, address: &str) -> OutgoingMessage {
         send: 1,
         send_key: delivery.send_key(1),
         sealed_origin: None,
+        is_required: false,
         omits_utf8_addresses: true,
         signing_keys: Vec::new(),
         message_key: notification.message_key_v1(1),

@@ -22,6 +22,7 @@ fn sample_outgoing(key: &str) -> OutgoingMessage {
         send: 1,
         send_key: delivery.send_key(1),
         sealed_origin: None,
+        is_required: false,
         omits_utf8_addresses: true,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[b"m"]),

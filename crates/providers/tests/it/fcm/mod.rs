@@ -136,6 +136,7 @@ pub fn push_with_payload(token: &str, idempotency_key: &str, payload: &str) -> O
         send: 1,
         send_key: delivery.send_key(1),
         sealed_origin: None,
+        is_required: false,
         omits_utf8_addresses: true,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[notification.0.as_bytes()]),

@@ -152,6 +152,7 @@ fn push_with_payload(key: &str, address: &str, payload: &str) -> OutgoingMessage
         send: 1,
         send_key: delivery.send_key(1),
         sealed_origin: None,
+        is_required: false,
         omits_utf8_addresses: true,
         signing_keys: Vec::new(),
         message_key: derive_key(KeyKind::Message, &[notification.0.as_bytes(), &1_u32.to_be_bytes()]),
