@@ -68,6 +68,18 @@ fn links_keep_their_previews_outside_required_classes() {
 }
 
 #[test]
+fn a_group_that_became_a_supergroup_gets_the_message_and_the_timeline_has_its_new_address() {
+    let (server, [.., telegram]) = start_with_mock_platforms();
+    let id = server.send("k", &chat_notification("telegram:-5"));
+    telegram.next_request().respond(400, &json!({"ok": false, "parameters": {"migrate_to_chat_id": -1_001_234}}));
+    let second_call = telegram.next_request();
+    assert_eq!(second_call.json()["chat_id"], "-1001234");
+    second_call.respond(200, &json!({"ok": true}));
+    let timeline = expect_final_state(&server, &id, "accepted")["timeline"].to_string();
+    assert!(timeline.contains("change its address to telegram:-1001234"), "{timeline}");
+}
+
+#[test]
 fn a_rate_limited_chat_is_deferred_without_blocking_other_chats() {
     let (server, [.., telegram]) = start_with_mock_platforms();
     let wait_until_deferred = |id: &str| {

@@ -49,6 +49,12 @@ pub(super) fn classify(platform: ChatPlatform, response: &HttpsResponse, now: Un
     }
 }
 
+/// Returns the new id of a Telegram group that has refused a message because it has become a supergroup.
+pub(super) fn supergroup_id(platform: ChatPlatform, response: &HttpsResponse) -> Option<String> {
+    let body = (platform == ChatPlatform::Telegram && response.status == 400).then(|| response.json())?;
+    Some(body["parameters"]["migrate_to_chat_id"].as_i64()?.to_string())
+}
+
 /// Extracts the real status from a Teams connector response. Connectors return 200 and describe the Teams error in the
 /// body.
 fn parse_connector_status(text: &str) -> Option<u16> {

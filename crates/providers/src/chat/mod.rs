@@ -21,7 +21,7 @@ use belfry_provider_kit::url::{parse_origin, parse_secure_url};
 use http::Uri;
 use secrecy::ExposeSecret as _;
 
-use self::classify::classify;
+use self::classify::{classify, supergroup_id};
 use self::config::{ChatConfig, ChatOrigins};
 use self::platform::{ChatPlatform, ChatPost};
 
@@ -110,11 +110,23 @@ impl ChatProvider {
             .map_err(|reason| Reason::with_detail(ReasonCode::NotAllowed, reason))?;
         let chat_id = outgoing.address.0.strip_prefix(TELEGRAM_PREFIX).unwrap_or_default();
         let post = ChatPost { text, blocks: blocks.as_deref(), chat_id, allows_previews: !outgoing.is_required };
-        let body = platform.build_body(post)?;
-        Ok(match client.send(common::post_request(uri, common::JSON_CONTENT_TYPE, body), &|| call.commit()).await {
+        let send = async |post| {
+            let request = common::post_request(uri.clone(), common::JSON_CONTENT_TYPE, platform.build_body(post)?);
+            Ok::<_, Reason>(client.send(request, &|| call.commit()).await)
+        };
+        let mut result = send(post).await?;
+        let new_id = result.as_ref().ok().and_then(|response| supergroup_id(platform, response));
+        if let Some(chat_id) = &new_id {
+            result = send(ChatPost { chat_id, ..post }).await?;
+        }
+        let mut outcome = match result {
             Ok(response) => classify(platform, &response, self.clock.now()),
             Err(error) => error.to_outcome(),
-        })
+        };
+        if let (Some(id), Outcome::Accepted { reason, .. }) = (&new_id, &mut outcome) {
+            reason.detail = Some(format!("the group is now a supergroup; change its address to {TELEGRAM_PREFIX}{id}"));
+        }
+        Ok(outcome)
     }
 }
 
