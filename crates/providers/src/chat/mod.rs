@@ -96,7 +96,7 @@ impl ChatProvider {
             None => (ChatPlatform::from_webhook_uri(&uri).ok_or(unknown_platform)?, &self.public_client),
         };
         if platform == ChatPlatform::Discord {
-            uri = with_wait_param(&uri).ok_or(unknown_platform)?;
+            uri = to_discord_uri(&uri).ok_or(unknown_platform)?;
         }
         Ok(ChatTarget { platform, uri, client })
     }
@@ -166,12 +166,17 @@ impl Provider for ChatProvider {
     }
 }
 
-/// Adds `wait=true` to a Discord URL. Without it, Discord reports success before it has stored the message.
-fn with_wait_param(uri: &Uri) -> Option<Uri> {
+/// Adds `wait=true` to a Discord URL. Without it, Discord reports success before it has stored the message. On
+/// Discord's own hosts it also sets the API version, because the default one counts `retry_after` in milliseconds.
+fn to_discord_uri(uri: &Uri) -> Option<Uri> {
     let other_params =
         uri.query().into_iter().flat_map(|query| query.split('&')).filter(|pair| !pair.starts_with("wait="));
     let query = other_params.chain(["wait=true"]).collect::<Vec<_>>().join("&");
-    format!("{}://{}{}?{query}", uri.scheme()?, uri.authority()?, uri.path()).parse().ok()
+    let path = match uri.path().split_once("/webhooks/") {
+        Some((_, webhook)) if ChatPlatform::from_webhook_uri(uri).is_some() => format!("/api/v10/webhooks/{webhook}"),
+        _ => uri.path().to_owned(),
+    };
+    format!("{}://{}{path}?{query}", uri.scheme()?, uri.authority()?).parse().ok()
 }
 
 fn build_client(config: &ChatConfig, address_policy: AddressPolicy) -> Result<HttpsClient, ConfigError> {
@@ -213,4 +218,20 @@ fn build_telegram_uri(config: &ChatConfig) -> Result<Option<Uri>, ConfigError> {
         ));
     }
     parse_secure_url(&format!("{origin}/bot{token}/sendMessage")).map(Some).map_err(url_error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_discords_own_hosts_get_an_api_version() {
+        for (url, expected) in [
+            ("https://discord.com/api/webhooks/1/x", "https://discord.com/api/v10/webhooks/1/x?wait=true"),
+            ("https://discordapp.com/api/v6/webhooks/1/x", "https://discordapp.com/api/v10/webhooks/1/x?wait=true"),
+            ("https://chat.example/api/webhooks/1/x", "https://chat.example/api/webhooks/1/x?wait=true"),
+        ] {
+            assert_eq!(to_discord_uri(&url.parse().unwrap()).unwrap(), expected);
+        }
+    }
 }
