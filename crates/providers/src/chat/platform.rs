@@ -5,7 +5,8 @@
 use belfry_core::slack;
 use belfry_domain::{Reason, ReasonCode};
 use http::Uri;
-use serde_json::json;
+use linkify::{LinkFinder, LinkKind, Span};
+use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ChatPlatform {
@@ -70,7 +71,7 @@ impl ChatPlatform {
             Self::Discord => json!({"content": text, "allowed_mentions": {"parse": []}}),
             Self::Teams => {
                 // A `TextRun`, unlike a `TextBlock`, is not interpreted as Markdown.
-                let block = json!({"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": text}]});
+                let block = json!({"type": "RichTextBlock", "inlines": text_runs(text)});
                 let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": [block]});
                 let attachment = json!({"contentType": "application/vnd.microsoft.card.adaptive", "content": card});
                 json!({"type": "message", "attachments": [attachment]})
@@ -101,6 +102,19 @@ impl ChatPlatform {
     }
 }
 
+/// Splits a text into the runs of a Teams card, in which a URL is a link only if its own run has an action.
+fn text_runs(text: &str) -> Vec<Value> {
+    let mut finder = LinkFinder::new();
+    let to_run = |span: Span<'_>| {
+        let mut run = json!({"type": "TextRun", "text": span.as_str()});
+        if span.kind().is_some() && ["https://", "http://"].iter().any(|scheme| span.as_str().starts_with(scheme)) {
+            run["selectAction"] = json!({"type": "Action.OpenUrl", "url": span.as_str()});
+        }
+        run
+    };
+    finder.kinds(&[LinkKind::Url]).spans(text).map(to_run).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -124,6 +138,18 @@ mod tests {
         ] {
             assert_eq!(ChatPlatform::from_webhook_uri(&url.parse().unwrap()), platform, "{url}");
         }
+    }
+
+    #[test]
+    fn a_url_in_a_teams_card_is_a_link_without_the_punctuation_around_it() {
+        let url = "https://shop.example/a_(b)?c=d";
+        let expected = [
+            json!({"type": "TextRun", "text": "See ("}),
+            json!({"type": "TextRun", "text": url, "selectAction": {"type": "Action.OpenUrl", "url": url}}),
+            json!({"type": "TextRun", "text": ")."}),
+        ];
+        assert_eq!(text_runs(&format!("See ({url}).")), expected);
+        assert!(text_runs("file:///etc/passwd").iter().all(|run| run.get("selectAction").is_none()));
     }
 
     #[test]
