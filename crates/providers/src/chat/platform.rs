@@ -62,7 +62,7 @@ impl ChatPlatform {
         let ChatPost { text, blocks, chat_id, allows_previews } = post;
         let mut body = match self {
             Self::Slack => {
-                let mut body = json!({"text": slack::escape(text), "mrkdwn": false});
+                let mut body = json!({"text": defuse_group_mentions(&slack::escape(text)), "mrkdwn": false});
                 if let Some(blocks) = blocks.and_then(|blocks| serde_json::from_str(blocks).ok()) {
                     body["blocks"] = blocks;
                 }
@@ -100,6 +100,20 @@ impl ChatPlatform {
         }
         Ok(body)
     }
+}
+
+/// Puts a zero-width space into each mention of a whole channel. Mattermost and Rocket.Chat take Slack's format, but
+/// resolve such mentions in plain text. An `@` inside a word or a path, as in an address, is left alone.
+fn defuse_group_mentions(text: &str) -> String {
+    let mut pieces = text.split('@');
+    let mut defused = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let name = piece.split(|character: char| !character.is_alphanumeric()).next().unwrap_or_default();
+        let is_mention = ["channel", "all", "here"].iter().any(|group| name.eq_ignore_ascii_case(group))
+            && !defused.ends_with(|character: char| character.is_alphanumeric() || character == '/');
+        defused.extend([if is_mention { "@\u{200b}" } else { "@" }, piece]);
+    }
+    defused
 }
 
 /// Splits a text into the runs of a Teams card, in which a URL is a link only if its own run has an action.
@@ -150,6 +164,16 @@ mod tests {
         ];
         assert_eq!(text_runs(&format!("See ({url}).")), expected);
         assert!(text_runs("file:///etc/passwd").iter().all(|run| run.get("selectAction").is_none()));
+    }
+
+    #[test]
+    fn only_mentions_of_a_whole_channel_are_defused() {
+        assert_eq!(
+            defuse_group_mentions("@channel, (@HERE) _@all."),
+            "@\u{200b}channel, (@\u{200b}HERE) _@\u{200b}all."
+        );
+        let unchanged = "@ann @allison ann@here.example https://social.example/@all @";
+        assert_eq!(defuse_group_mentions(unchanged), unchanged);
     }
 
     #[test]
