@@ -87,7 +87,10 @@ const fn priority_index(priority: Priority) -> usize {
 }
 
 impl PrioritySemaphore {
+    /// Low priority borrows the slots of normal priority while that has no waiter.
     fn free_slots(&self, priority: Priority) -> usize {
+        let may_borrow = priority == Priority::Low && self.waiters[priority_index(Priority::Normal)].is_empty();
+        let priority = if may_borrow { Priority::Normal } else { priority };
         match self.limit {
             SlotLimit::Exclusive => usize::from(self.in_use == [0; PRIORITY_COUNT]),
             SlotLimit::Shared(count) | SlotLimit::Grouped { count, .. } => {
@@ -275,6 +278,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn low_priority_borrows_idle_slots_and_yields_the_next_free_one() {
+        let (limiter, lanes) = (CallLimiter::default(), [Priority::High, Priority::Normal, Priority::Low].map(lane));
+        let [high, normal, low] = lanes.each_ref().map(|lane| || Box::pin(limiter.acquire(lane, SlotLimit::Shared(8))));
+        let mut slots = futures::future::join_all((0..6).map(|_| low())).await;
+        let (mut low_waiter, mut normal_waiter) = (low(), normal());
+        assert!(futures::poll!(&mut low_waiter).is_pending() && futures::poll!(&mut normal_waiter).is_pending());
+        drop((high().await, high().await));
+        slots.pop();
+        let normal_slot = normal_waiter.await;
+        assert!(futures::poll!(&mut low_waiter).is_pending());
+        drop(normal_slot);
+        low_waiter.await;
+    }
+
+    #[tokio::test]
     async fn a_cancelled_waiter_does_not_leak_a_slot() {
         let limiter = CallLimiter::default();
         let slots: Vec<_> = futures::future::join_all((0..3).map(|_| acquire_slot(&limiter, Priority::Normal))).await;
@@ -297,7 +315,7 @@ mod tests {
         let limiter = CallLimiter::default();
         let low_lane = lane(Priority::Low);
         let acquire = || Box::pin(limiter.acquire(&low_lane, SlotLimit::Grouped { count: 8, group_size: 3 }));
-        let mut slots = futures::future::join_all((0..4).map(|_| acquire())).await;
+        let mut slots = futures::future::join_all((0..6).map(|_| acquire())).await;
         assert!(slots.iter_mut().all(|slot| !slot.is_in_group() && slot.leave_group()));
         let mut waiters = Vec::from_iter((0..4).map(|_| acquire()));
         for _ in 0..3 {

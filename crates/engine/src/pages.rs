@@ -25,7 +25,7 @@ const MAX_GROUP_SIZE: u16 = 16;
 /// The limits of one provider at its current speed. Each priority gets [its share](crate::permits::available_permits).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ClaimLimits {
-    concurrency: u16,
+    pub concurrency: u16,
     /// Claims that may have their turn at once, including those in a call.
     pub turns: u16,
     /// The claimer asks for the next page once it holds fewer claims than this.
@@ -68,7 +68,7 @@ impl ClaimLimits {
         if writes_before_call {
             ahead = ahead.min(self.concurrency.saturating_add(self.concurrency / 2));
         }
-        // Low priority has half of the turns. A quarter of those that are ahead bridge the next group's store call.
+        // Low priority has at least half of the turns. A quarter of those that are ahead bridge the next group's store call.
         SlotLimit::Grouped { count: self.concurrency + ahead, group_size: (ahead * 3 / 8).min(MAX_GROUP_SIZE) }
     }
 }

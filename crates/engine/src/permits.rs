@@ -41,7 +41,14 @@ impl ProviderPermits {
     }
 
     fn available(&self, pool: Pool, priority: Priority, pool_size: u16) -> u16 {
-        available_permits(priority, pool_size, |level| self.counter(pool, level).load(Ordering::SeqCst))
+        available_permits(priority, pool_size, |level| self.used_of(pool, level, pool_size))
+    }
+
+    /// Returns how much of a pool a priority uses. The claims that low priority holds beyond its share, to fill idle
+    /// call slots, take nobody's permits.
+    fn used_of(&self, pool: Pool, priority: Priority, pool_size: u16) -> u16 {
+        let count = self.counter(pool, priority).load(Ordering::SeqCst);
+        if priority == Priority::Low { count.min(priority.share_of(pool_size)) } else { count }
     }
 
     fn has_backlog_at_or_above(&self, priority: Priority) -> bool {
@@ -176,10 +183,18 @@ impl Permits {
     /// priorities do not count as left, because this lane's claims overtake them.
     pub(super) fn next_page_size(&self, lane: &Lane, limits: ClaimLimits) -> u16 {
         let permits = self.provider(&lane.provider);
-        let in_use = |level| permits.counter(Pool::Claimer, level).load(Ordering::SeqCst);
-        let in_use_ahead = |level| if level > lane.priority { 0 } else { in_use(level) };
+        let in_use_ahead =
+            |level| if level > lane.priority { 0 } else { permits.used_of(Pool::Claimer, level, limits.refill_below) };
         let needs_page = available_permits(lane.priority, limits.refill_below, in_use_ahead) > 0;
-        if needs_page { available_permits(lane.priority, limits.max_claims, in_use) } else { 0 }
+        let page_size = if needs_page { permits.available(Pool::Claimer, lane.priority, limits.max_claims) } else { 0 };
+        if lane.priority != Priority::Low {
+            return page_size;
+        }
+        // With a slow provider, low priority's share of the claims is too small to fill the call slots that it can borrow.
+        let held = |level| {
+            [Pool::Claimer, Pool::Accept].map(|pool| permits.counter(pool, level).load(Ordering::SeqCst)).iter().sum()
+        };
+        page_size.max(available_permits(Priority::Normal, limits.concurrency, held))
     }
 
     pub(super) fn set_backlog(&self, lane: &Lane, has_backlog: bool) {
@@ -313,6 +328,18 @@ mod tests {
         assert_eq!([&high_lane, &normal_lane, &low_lane].map(|lane| permits.available(lane, 8)), [2, 0, 0]);
         let _urgent: Vec<_> = (0..2).map(|_| permits.acquire(&high_lane)).collect();
         assert_eq!(permits.available(&high_lane, 8), 0);
+    }
+
+    #[test]
+    fn low_priority_claims_enough_for_idle_slots_without_taking_the_permits_of_others() {
+        let [high_lane, normal_lane, low_lane] =
+            [Priority::High, Priority::Normal, Priority::Low].map(|priority| Lane::new("main", priority));
+        let (permits, limits) = (Permits::default(), ClaimLimits::new(8, std::time::Duration::from_secs(1)));
+        let page_sizes = || [&high_lane, &normal_lane, &low_lane].map(|lane| permits.next_page_size(lane, limits));
+        let _own_share = [(); 4].map(|()| permits.acquire(&low_lane));
+        let [high_before, normal_before, 2] = page_sizes() else { panic!("{:?}", page_sizes()) };
+        let _borrowing = [(); 2].map(|()| permits.acquire(&low_lane));
+        assert_eq!(page_sizes(), [high_before, normal_before, 0]);
     }
 
     fn acquire_all_offer_permits(permits: &Permits, lane: &Lane, accept_limit: u16) -> Vec<ClaimPermit> {
