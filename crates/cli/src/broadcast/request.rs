@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::super::client::ServerArgs;
 use super::super::exit::{CommandError, Exit};
 use super::super::send::request::read_json_arg;
+use crate::send::texts::TextArgs;
 
 #[derive(Args)]
 pub struct CreateBroadcastArgs {
@@ -23,7 +24,7 @@ pub struct CreateBroadcastArgs {
     #[arg(long)]
     category: Option<String>,
     /// Template to render for each row; alternatively, --subject and --text give all rows the same content
-    #[arg(long, conflicts_with_all = ["subject", "text", "html", "sms", "whatsapp"])]
+    #[arg(long, conflicts_with_all = ["subject", "text", "text_file", "html", "html_file", "sms", "whatsapp"])]
     template: Option<String>,
     /// Template data for all rows, as a JSON object: text, @FILE, or - for standard input; a row's own values take
     /// precedence
@@ -35,15 +36,8 @@ pub struct CreateBroadcastArgs {
     /// Subject of an email without a template
     #[arg(long)]
     subject: Option<String>,
-    /// Plain text of an email without a template
-    #[arg(long)]
-    text: Option<String>,
-    /// HTML of an email without a template
-    #[arg(long)]
-    html: Option<String>,
-    /// Text of an SMS without a template
-    #[arg(long, value_name = "TEXT")]
-    sms: Option<String>,
+    #[command(flatten)]
+    texts: TextArgs,
     /// WhatsApp message as JSON, with --channel whatsapp: text, @FILE, or - for standard input
     #[arg(long, value_name = "JSON")]
     whatsapp: Option<String>,
@@ -152,11 +146,8 @@ impl CreateBroadcastArgs {
 
     fn build_content(&self) -> Result<Value, CommandError> {
         let mut content = json!({});
-        let fields = [("subject", &self.subject), ("text", &self.text), ("html", &self.html), ("sms", &self.sms)];
-        for (field, value) in fields {
-            if let Some(value) = value {
-                content[field] = value.as_str().into();
-            }
+        for (field, text) in self.subject.clone().map(|text| ("subject", text)).into_iter().chain(self.texts.read()?) {
+            content[field] = text.into();
         }
         if let Some(argument) = &self.whatsapp {
             let message = serde_json::to_value(read_json_arg("--whatsapp", argument)?);

@@ -2,6 +2,7 @@
 //! sense, so that the command can be repeated without sending a duplicate.
 
 pub(super) mod request;
+pub(super) mod texts;
 
 use std::time::Duration;
 
@@ -70,15 +71,8 @@ pub struct SendArgs {
     /// Subject of an email without a template
     #[arg(long)]
     subject: Option<String>,
-    /// Plain text of an email without a template
-    #[arg(long)]
-    text: Option<String>,
-    /// HTML of an email without a template
-    #[arg(long)]
-    html: Option<String>,
-    /// Text of an SMS without a template
-    #[arg(long, value_name = "TEXT")]
-    sms: Option<String>,
+    #[command(flatten)]
+    texts: texts::TextArgs,
     /// WhatsApp message as JSON, with --channel whatsapp: text, @FILE, or - for standard input
     #[arg(long, value_name = "JSON")]
     whatsapp: Option<String>,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Read;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use belfry_core::text::decode;
 use belfry_domain::zone::LocalTime;
@@ -33,12 +34,9 @@ pub fn flag_for_pointer(args: &SendArgs, pointer: &str) -> Option<String> {
         ("/to/time_zone", "--time-zone", args.time_zone.is_some()),
         ("/to/chat", "--chat", args.chat.is_some()),
         ("/to/webhook", "--webhook", args.webhook.is_some()),
-        ("/content/sms", "--sms", args.sms.is_some()),
         ("/content/webhook", "--payload", args.payload.is_some()),
         ("/template", "--template", args.template.is_some()),
         ("/content/subject", "--subject", args.subject.is_some()),
-        ("/content/text", "--text", args.text.is_some()),
-        ("/content/html", "--html", args.html.is_some()),
         ("/content/push/title", "--title", args.title.is_some()),
         ("/content/push/body", "--body", args.body.is_some()),
         ("/content/push/link", "--link", args.link.is_some()),
@@ -53,6 +51,9 @@ pub fn flag_for_pointer(args: &SendArgs, pointer: &str) -> Option<String> {
         ("/send_at/local", "--send-at", args.send_at.is_some()),
     ];
     let should_name_flag = |is_given: bool| is_given || args.json.is_none();
+    if let Some((flag, is_given)) = pointer.strip_prefix("/content/").and_then(|field| args.texts.flag_of(field)) {
+        return should_name_flag(is_given).then_some(flag);
+    }
     if let Some((_, flag, _)) =
         exact_mappings.iter().find(|(field, _, is_given)| *field == pointer && should_name_flag(*is_given))
     {
@@ -141,8 +142,8 @@ fn fields_from_flags(args: &SendArgs) -> Result<RawFields, CommandError> {
     if let Some(device) = device_fields(args)? {
         to.insert("devices".into(), to_raw_json(&[device]));
     }
-    let mut content =
-        present_fields(&[("subject", &args.subject), ("text", &args.text), ("html", &args.html), ("sms", &args.sms)]);
+    let mut content = present_fields(&[("subject", &args.subject)]);
+    content.extend(args.texts.read()?.into_iter().map(|(name, text)| (name.to_owned(), to_raw_json(&text))));
     if let Some(argument) = &args.payload {
         content.insert("webhook".into(), read_json_arg("--payload", argument)?);
     }
@@ -241,12 +242,16 @@ fn parse_fields(source: &str, text: &str) -> Result<RawFields, CommandError> {
 }
 
 /// Reads a text file, or standard input for `-`. The size limit is the API's maximum body size.
-fn read_input(flag: &str, source: &str) -> Result<String, CommandError> {
+pub(super) fn read_input(flag: &str, source: &str) -> Result<String, CommandError> {
     const MAX_INPUT_MIB: u64 = 16;
     const MAX_INPUT_BYTES: u64 = MAX_INPUT_MIB * 1024 * 1024;
     let input_error = |problem: String| CommandError::new(Exit::Usage, format!("{flag}: {source} {problem}"));
     let mut bytes = Vec::new();
     let result = if source == "-" {
+        static IS_STDIN_READ: AtomicBool = AtomicBool::new(false);
+        if IS_STDIN_READ.swap(true, Ordering::Relaxed) {
+            return Err(input_error("is standard input, which another flag has already read".into()));
+        }
         std::io::stdin().lock().take(MAX_INPUT_BYTES + 1).read_to_end(&mut bytes)
     } else {
         std::fs::File::open(source).and_then(|file| file.take(MAX_INPUT_BYTES + 1).read_to_end(&mut bytes))
@@ -298,6 +303,19 @@ mod tests {
         let body = body_for(&["--json", file.path().to_str().unwrap(), "--title", "new"]);
         assert_eq!(body, r#"{"content":{"push":{"badge":3,"title":"new"},"subject":"S"}}"#);
         assert!(try_body_for(&["--push", "[]"]).is_err() && try_body_for(&["--push", "{"]).is_err());
+    }
+
+    #[test]
+    fn a_text_is_read_from_a_file_only_on_request() {
+        let file = temp_file_with("\u{feff}one\r\ntwo\r\n");
+        let path = file.path().to_str().unwrap();
+        let expected = r#"{"content":{"html":"one\ntwo","text":"one\ntwo"}}"#;
+        assert_eq!(body_for(&["--text-file", path, "--html-file", path]), expected);
+        assert_eq!(body_for(&["--text", "- eggs", "--sms", "@ann"]), r#"{"content":{"sms":"@ann","text":"- eggs"}}"#);
+        assert!(TestCli::try_parse_from(["send", "--text", "--wait"]).is_err());
+        let empty_file = temp_file_with("\n");
+        let error = try_body_for(&["--text-file", empty_file.path().to_str().unwrap()]).unwrap_err();
+        assert!(error.message.starts_with("--text-file: ") && error.message.ends_with(" is empty"), "{error}");
     }
 
     #[test]
