@@ -437,6 +437,8 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             if let Some(ContentSource::Inline(content)) = source
                 && let Some((pointer, detail)) = inline::find_missing_part(content, channel)
                 && !self.problems.has_any_at(pointer)
+                // A text that was refused is not also missing.
+                && (pointer != "/content" || !["/content/text", "/content/html"].iter().any(|at| self.problems.has_any_at(at)))
             {
                 // Transient for webhooks: a request with `"webhook": null` may have been accepted earlier, and its
                 // retry must still be recognized as a duplicate.
