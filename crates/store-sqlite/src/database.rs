@@ -32,7 +32,7 @@ pub struct SqliteCore {
     deltas: CounterDeltas,
     /// Set when the transaction wrote a waiting delivery, so that idle workers are woken after the commit.
     pub(super) pending_wake: Option<DueUrgency>,
-    /// Whether anything has been purged since the last vacuum.
+    /// Whether the file may have too many free pages, as it may after a purge or at the start.
     pub(super) needs_vacuum: bool,
     /// Whether records are being moved to a history store in this session, so that changes must be tracked.
     pub(super) has_mover: bool,
@@ -61,7 +61,7 @@ impl SqliteCore {
             last_served_tenant: HashMap::new(),
             deltas: CounterDeltas::default(),
             pending_wake: None,
-            needs_vacuum: false,
+            needs_vacuum: true,
             has_mover: false,
             session: 0,
         };
@@ -166,20 +166,22 @@ impl SqliteCore {
         Ok(())
     }
 
-    /// Returns free pages to the file system in small steps once there are many, retaining some for future writes. Best
-    /// effort: a failure shows up again at the next write.
-    pub fn vacuum_if_needed(&mut self) {
-        if std::mem::take(&mut self.needs_vacuum) {
-            drop(self.vacuum());
-        }
+    /// Returns a few free pages to the file system if there are many, retaining some for future writes. Returns whether
+    /// another step may return more. Best effort: a failure shows up again at the next write.
+    pub fn vacuum_step(&mut self) -> bool {
+        self.needs_vacuum = self.needs_vacuum && self.vacuum().unwrap_or(false);
+        self.needs_vacuum
     }
 
-    fn vacuum(&self) -> rusqlite::Result<()> {
-        let free_page_count: i64 = self.conn.pragma_query_value(None, "freelist_count", |row| row.get(0))?;
-        if free_page_count > RETAINED_FREE_PAGES {
-            self.conn.pragma(None, "incremental_vacuum", PAGES_PER_VACUUM, |_| Ok(()))?;
+    /// Returns whether it has freed a page.
+    fn vacuum(&self) -> rusqlite::Result<bool> {
+        let count_free_pages = || self.conn.pragma_query_value(None, "freelist_count", |row| row.get::<_, i64>(0));
+        let free_page_count = count_free_pages()?;
+        if free_page_count <= RETAINED_FREE_PAGES {
+            return Ok(false);
         }
-        Ok(())
+        self.conn.pragma(None, "incremental_vacuum", PAGES_PER_VACUUM, |_| Ok(()))?;
+        Ok(count_free_pages()? < free_page_count)
     }
 
     /// Checkpoints the WAL into the database. Best effort: otherwise the next open recovers the WAL.

@@ -63,6 +63,23 @@ async fn set_max_pages(store: &SqliteStore, max_pages: i64) {
 }
 
 #[tokio::test]
+async fn the_file_shrinks_after_a_purge_without_further_writes() {
+    let (dir, store) = open_temp_store();
+    let fill_and_purge = |db: &mut SqliteCore, _| {
+        db.needs_vacuum = true;
+        Ok(db.conn.execute_batch("CREATE TABLE big AS SELECT zeroblob(40000000); DROP TABLE big")?)
+    };
+    store.executor.write(AckMode::OnDisk, fill_and_purge).await.unwrap();
+    let reader = rusqlite::Connection::open(dir.path().join("belfry.db")).unwrap();
+    let shrink = async {
+        while reader.pragma_query_value(None, "page_count", |row| row.get::<_, i64>(0)).unwrap() > 4_500 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), shrink).await.expect("the file shrinks to about 16 MiB");
+}
+
+#[tokio::test]
 async fn a_full_disk_makes_writes_unavailable_until_space_is_freed() {
     let (_dir, store) = open_temp_store();
     store.save_template("before", &template_files("files")).await.unwrap();

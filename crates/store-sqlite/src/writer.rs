@@ -169,7 +169,8 @@ impl Writer {
             }
             Err(error) => fail_all(operations, &error),
         }
-        self.db.vacuum_if_needed();
+        // One step after each transaction, and more while no operation waits.
+        while self.db.vacuum_step() && commands.is_empty() {}
     }
 
     /// Runs the operations, plus any that arrive while a sync is running, because committing sooner would still have to
