@@ -2,6 +2,7 @@
 
 mod account_errors;
 mod attachments;
+mod headers;
 mod message_ids;
 mod render_once;
 mod routes;

@@ -166,6 +166,7 @@ async fn search_uses_the_address_at_accept_even_if_it_changes(h: Harness) {
 async fn a_delivery_that_has_followed_a_profile_is_found_by_its_new_address(h: Harness) {
     let mut sms = as_sms(intent(&h, "followed"), "old");
     sms.deliveries[0].profile_read_at = Some(UnixMs(5));
+    sms.deliveries[0].email_date = Some(UnixMs(7));
     h.create(sms).await;
     let claim = h.claim_batch(claim_request(1, 1)).await.claims.remove(0);
     h.clock.step(1);

@@ -1,0 +1,76 @@
+//! The Date, To and Cc that a relay receives.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_core::ports::clock::Clock as _;
+use belfry_test_support::clock::ShiftedClock;
+use belfry_test_support::smtp_stub::{SmtpAction, SmtpScript, SmtpStage, SmtpStub};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+
+use crate::server::LiveServer;
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+fn start(script: SmtpScript) -> (LiveServer, SmtpStub, Arc<ShiftedClock>) {
+    let (runtime, clock) = (Runtime::new().unwrap(), Arc::new(ShiftedClock::default()));
+    let relay = runtime.block_on(SmtpStub::start(script));
+    let config = format!(
+        "[channels.email]\nproviders = ['main']\n[providers.main]\nkind = 'smtp'\nurl = '{}'\nfrom = 'shop@example.com'\n",
+        relay.url()
+    );
+    (LiveServer::start_with_clock(runtime, &config, clock.clone()), relay, clock)
+}
+
+fn email() -> Value {
+    json!({"class": "receipt", "to": {"email": "ann@example.com"}, "content": {"subject": "Hello", "text": "Hello"}})
+}
+
+#[test]
+fn an_email_is_dated_when_it_became_due_and_its_resend_has_the_same_bytes() {
+    for is_paused in [false, true] {
+        let (server, relay, clock) = start(SmtpScript::default().once(SmtpStage::Dot, SmtpAction::Disconnect));
+        let due_at = Timestamp::from_millisecond(clock.now().0).unwrap() + 5 * HOUR;
+        let mut request = email();
+        if is_paused {
+            server.post("/v1/pauses", "pause", &json!({"what": "class", "name": "receipt", "until": due_at}));
+        } else {
+            request["send_at"] = json!(due_at);
+        }
+        let id = server.send("k", &request);
+        server.wait_for_deliveries(&id, "the email waits", |delivery| {
+            delivery["state"] != "queued" && delivery["state"] != "sending"
+        });
+        clock.advance(5 * HOUR);
+        server.wait_for_deliveries(&id, "the reply is lost", |delivery| delivery["attempts"] == 1);
+        clock.advance(HOUR);
+        server.wait_until_terminal(&id);
+        let [first, resent] = &relay.messages()[..] else { panic!("two copies") };
+        let date = jiff::fmt::rfc2822::parse(&first.header("Date").unwrap()).unwrap().timestamp();
+        assert!(date.duration_since(due_at).as_secs().abs() < 120, "{date} {due_at} {is_paused}");
+        assert_eq!(first.bytes, resent.bytes);
+    }
+}
+
+#[test]
+fn an_address_that_needs_smtputf8_stops_no_other_copy() {
+    let (server, relay, _) = start(SmtpScript::default().with_extensions(&[]));
+    for (to, field, to_header) in
+        [("ann@example.com", "cc", "ann@example.com"), ("josé@example.com", "bcc", "undisclosed-recipients:;")]
+    {
+        let mut request = email();
+        request["to"]["email"] = json!(to);
+        request["content"][field] = json!([if field == "cc" { "josé@example.com" } else { "ann@example.com" }]);
+        server.wait_until_terminal(&server.send(field, &request));
+        let copy = relay.messages().pop().unwrap();
+        assert_eq!((copy.header("To").as_deref(), copy.header("Cc")), (Some(to_header), None));
+        assert_eq!(copy.to, ["ann@example.com"]);
+    }
+    for (reply_to, expected) in [("josé@example.com", "reply_to_needs_smtputf8"), ("jose@exämple.com", "")] {
+        let mut request = email();
+        request["content"]["reply_to"] = json!([reply_to]);
+        assert_eq!(server.warning_codes("POST", "/v1/notifications", &request), expected);
+    }
+}
