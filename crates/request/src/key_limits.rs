@@ -78,12 +78,14 @@ impl Caller {
     /// Checks a notification request. `class` is its own, or its category's.
     pub fn check_notification(&self, policy: &Policy, class: &str, request: &Node<'_>) -> Result<(), FieldProblem> {
         self.check_message(policy, class, request.member("template").and_then(Node::text))?;
-        if self.only.is_none() {
-            return Ok(());
-        }
+        let Some(only) = &self.only else { return Ok(()) };
         let names_in = |object| request.member(object).into_iter().flat_map(members).map(|(name, _)| name);
         if let Some(name) = names_in("content").find(|name| ["from", "cc", "bcc"].contains(name)) {
             return Err(forbidden(&child_pointer("/content", name), "cannot be set by a restricted key"));
+        }
+        // Headers could take replies and read receipts to another address, or replace the unsubscribe link.
+        if let Some(name) = names_in("content").find(|name| only.templates.is_some() && *name != "attachments") {
+            return Err(forbidden(&child_pointer("/content", name), "cannot be set by a key with `only.templates`"));
         }
         match names_in("to").find(|name| !MEMBERS_BESIDE_RECIPIENT.contains(name)) {
             Some(name) if names_in("to").any(|name| name == "recipient") => {

@@ -105,6 +105,13 @@ async fn a_notification_stays_within_the_limits_alone_and_in_a_batch() {
         (&one_template, shipped("receipt"), ""),
         (&one_template, email("receipt"), "/template is required"),
         (&one_template, with(shipped("receipt"), json!({"template": "password_reset"})), "/template is not in"),
+        (&one_template, with(shipped("receipt"), json!({"content": {"attachments": []}})), ""),
+        (
+            &one_template,
+            with(shipped("receipt"), json!({"content": {"reply_to": "eve@example.com"}})),
+            "/content/reply_to",
+        ),
+        (&one_template, with(shipped("receipt"), json!({"content": {"headers": {"X-A": "b"}}})), "/content/headers"),
         (&any, with(email("receipt"), content("from", json!("boss@example.com"))), "/content/from"),
         (&any, with(email("receipt"), content("cc", json!(["eve@example.com"]))), "/content/cc"),
         (&any, with(shipped("receipt"), json!({"content": {"bcc": ["eve@example.com"]}})), "/content/bcc"),
