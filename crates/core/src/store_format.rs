@@ -125,7 +125,8 @@ impl FormatBlocker {
         match self {
             Self::KeepRollback => "store.keep_rollback keeps the store in an older format; turn it off and restart",
             Self::OlderNode => {
-                "a node of an older release is running or has just run, and needs the older format; upgrade every node"
+                "a node of an older release is running or has just run, and needs the older format; upgrade every node, \
+                 and then wait five minutes"
             }
         }
     }
