@@ -55,7 +55,7 @@ pub(super) fn print_rolled_key(
 ) -> anyhow::Result<Exit> {
     print_created_key(context, new_key, config)?;
     if context.output.format == Format::Table {
-        print(&format!("The old key, {}, expires within {}.\n", args.id, ConfigDuration(args.overlap)))?;
+        print(&format!("The old key, {}, works for at most {} more.\n", args.id, ConfigDuration(args.overlap)))?;
     }
     Ok(Exit::Ok)
 }
