@@ -140,6 +140,8 @@ impl Writer {
             if !operations.is_empty() {
                 self.run_transaction(operations, &mut commands);
             }
+            // One step after each transaction, and more while no operation waits.
+            while self.db.vacuum_step() && commands.is_empty() {}
         }
         self.db.checkpoint();
     }
@@ -169,8 +171,6 @@ impl Writer {
             }
             Err(error) => fail_all(operations, &error),
         }
-        // One step after each transaction, and more while no operation waits.
-        while self.db.vacuum_step() && commands.is_empty() {}
     }
 
     /// Runs the operations, plus any that arrive while a sync is running, because committing sooner would still have to
