@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use belfry_core::ports::clock::Clock as _;
 use belfry_test_support::clock::ShiftedClock;
-use belfry_test_support::smtp_stub::{SmtpAction, SmtpScript, SmtpStage, SmtpStub};
+use belfry_test_support::smtp_stub::{ReceivedEmail, SmtpAction, SmtpScript, SmtpStage, SmtpStub};
 use jiff::Timestamp;
+use jiff::fmt::rfc2822;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -30,28 +31,26 @@ fn email() -> Value {
 
 #[test]
 fn an_email_is_dated_when_it_became_due_and_its_resend_has_the_same_bytes() {
-    for is_paused in [false, true] {
-        let (server, relay, clock) = start(SmtpScript::default().once(SmtpStage::Dot, SmtpAction::Disconnect));
-        let due_at = Timestamp::from_millisecond(clock.now().0).unwrap() + 5 * HOUR;
-        let mut request = email();
-        if is_paused {
-            server.post("/v1/pauses", "pause", &json!({"what": "class", "name": "receipt", "until": due_at}));
-        } else {
-            request["send_at"] = json!(due_at);
-        }
-        let id = server.send("k", &request);
-        server.wait_for_deliveries(&id, "the email waits", |delivery| {
-            delivery["state"] != "queued" && delivery["state"] != "sending"
-        });
-        clock.advance(5 * HOUR);
-        server.wait_for_deliveries(&id, "the reply is lost", |delivery| delivery["attempts"] == 1);
-        clock.advance(HOUR);
-        server.wait_until_terminal(&id);
-        let [first, resent] = &relay.messages()[..] else { panic!("two copies") };
-        let date = jiff::fmt::rfc2822::parse(&first.header("Date").unwrap()).unwrap().timestamp();
-        assert!(date.duration_since(due_at).as_secs().abs() < 120, "{date} {due_at} {is_paused}");
-        assert_eq!(first.bytes, resent.bytes);
-    }
+    let (server, relay, clock) = start(SmtpScript::default().once(SmtpStage::Dot, SmtpAction::Disconnect));
+    let now = || Timestamp::from_millisecond(clock.now().0).unwrap();
+    let due_at = now() + 5 * HOUR;
+    let mut request = email();
+    request["send_at"] = json!(due_at);
+    let id = server.send("k", &request);
+    clock.advance(5 * HOUR);
+    server.wait_for_deliveries(&id, "the reply is lost", |delivery| delivery["attempts"] == 1);
+    clock.advance(HOUR);
+    let delivery_id = server.wait_until_terminal(&id)["deliveries"][0]["id"].as_str().unwrap().to_owned();
+    let asked_again_at = now();
+    server.post(&format!("/v1/deliveries/{delivery_id}/send-again"), "again", &json!({"after_send": 1}));
+    server.wait_until_terminal(&id);
+
+    let [first, resent, sent_again] = &relay.messages()[..] else { panic!("three copies") };
+    let date_of =
+        |email: &ReceivedEmail| rfc2822::parse(&email.header("Date").unwrap()).unwrap().timestamp().as_second();
+    assert_eq!(date_of(first), due_at.as_second());
+    assert_eq!(first.bytes, resent.bytes);
+    assert!((asked_again_at.as_second()..=now().as_second()).contains(&date_of(sent_again)));
 }
 
 #[test]

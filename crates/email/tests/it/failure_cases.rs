@@ -336,9 +336,11 @@ async fn a_non_ascii_local_part_is_sent_only_if_the_server_supports_smtputf8() {
     let outcome = send(&provider, &outgoing_with_key("one", utf8_mail.clone(), address)).await;
     assert_eq!((outcome.kind(), reason_code(&outcome)), (OutcomeKind::Refused, ReasonCode::NotSupported));
     assert_eq!(outcome.reason().detail.as_deref(), Some("the address needs SMTPUTF8"));
-    // The `To` header needs SMTPUTF8 too, regardless of this copy's recipient.
+    // An email from an earlier release keeps the address in the `To` of every copy.
     utf8_mail.cc = vec![crate::mailbox("ann@example.com")];
-    let outcome = send(&provider, &outgoing_with_key("one", utf8_mail, "ann@example.com")).await;
+    let mut copy = outgoing_with_key("one", utf8_mail, "ann@example.com");
+    copy.omits_utf8_addresses = false;
+    let outcome = send(&provider, &copy).await;
     assert_eq!(reason_code(&outcome), ReasonCode::NotSupported);
     assert_eq!((ascii_stub.command_count("MAIL"), ascii_stub.command_count("DATA")), (0, 0));
 
