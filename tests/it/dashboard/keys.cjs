@@ -72,7 +72,7 @@ async function rollsTheKey(stage, oldSecret) {
   const statuses = [oldSecret, await shownSecret(page)].map((secret) => sendWith(stage, secret, "rolled", SHIPPED));
   assert.deepEqual((await Promise.all(statuses)).map(({ status }) => status), [401, 202]);
   await open("audit");
-  await stage.sees(/Rolled API key key_/);
+  await stage.sees("Rolled API key Checkout");
 }
 
 require("./stage.cjs")(async (stage) => {
