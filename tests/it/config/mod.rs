@@ -283,7 +283,7 @@ fn documented_smtp_defaults_match_the_code() {
     let full = Config::load(&ConfigSources { file: Some(full), env: env.clone() }).unwrap();
     let minimal = dir.write_file(
         "short.toml",
-        "[providers.main]\nkind = \"smtp\"\nurl = \"smtp://user@mail.example.com:587\"\nfrom = \"Shop <no-reply@example.com>\"\nhelo = \"notify.example.com\"\nvendor = \"generic\"\n",
+        "[providers.main]\nkind = \"smtp\"\nurl = \"smtp://user@mail.example.com:587\"\nfrom = \"Shop <no-reply@example.com>\"\nhelo = \"notify.example.com\"\nvendor = \"generic\"\nreuse.messages = 500\n",
     );
     let minimal = Config::load(&ConfigSources { file: Some(minimal), env }).unwrap();
     let provider_json = |config: &Config| serde_json::to_value(&config.providers["main"]).unwrap();
