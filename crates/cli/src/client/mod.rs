@@ -139,8 +139,8 @@ impl Client {
                 let text = file::read(path, file::MAX_SMALL_FILE_BYTES).map_err(|error| {
                     CommandError::new(Exit::Usage, format!("--api-key-file {}: {error}", path.display()))
                 })?;
-                // `belfry keys create` prints an explanation after the key.
-                let api_key = text.trim().lines().next().unwrap_or_default().trim_end();
+                // `belfry keys create` prints the key, an empty line and an explanation.
+                let api_key = text.trim().split("\n\n").next().unwrap_or_default();
                 if api_key.is_empty() || !api_key.bytes().all(|byte| byte.is_ascii_graphic()) {
                     let message = format!("--api-key-file {}: the file does not contain an API key", path.display());
                     return Err(CommandError::new(Exit::Usage, message));
