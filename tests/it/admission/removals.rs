@@ -11,7 +11,7 @@ use crate::server::{LiveServer, on_both_stores};
 
 const CONFIG: &str = "[http]\npublic_url = 'https://notify.example.com'\n\
     [channels.inbox]\nproviders = ['bell']\n[providers.bell]\nkind = 'inbox'\n\
-    [classes.news]\nguarantee = 'at_least_once'\nunsubscribe = true\n";
+    [classes.news]\nguarantee = 'at_most_once'\nunsubscribe = true\n";
 const SENT: &str = "accepted";
 const RECIPIENT_GONE: &str = "the recipient was deleted";
 const ADDRESS_GONE: &str = "the address was removed";
