@@ -21,6 +21,7 @@ const MARKERS: [&str; 5] = ["people", "inbox_records", "format_0.4", "format_0.5
 /// Leaves only the first `count` markers, as an older release or an interrupted raise would.
 fn keep_markers(dir: &Path, count: usize) {
     let database = rusqlite::Connection::open(dir.join(".belfry/belfry.db")).unwrap();
+    database.execute("DELETE FROM meta WHERE key = 'marker:format_0.8'", []).unwrap();
     for name in &MARKERS[count..] {
         assert_eq!(database.execute("DELETE FROM meta WHERE key = 'marker:' || ?1", [name]), Ok(1));
     }
@@ -64,14 +65,14 @@ fn slow_the_command_raises_a_stopped_store_unless_rollback_is_kept() {
     let dir = dir.path();
     let upgrade = |keep_rollback| run(dir, &["store", "upgrade"], &[("BELFRY__STORE__KEEP_ROLLBACK", keep_rollback)]);
     let server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    assert_eq!(upgrade("false").stdout, "The store has format 0.7.\n");
+    assert_eq!(upgrade("false").stdout, "The store has format 0.8.\n");
     stop(server);
     keep_markers(dir, 0);
 
     let refused = upgrade("true");
     assert!(refused.code == 1 && refused.stderr.contains("store.keep_rollback") && is_older(dir), "{refused:?}");
     for keep_rollback in ["false", "true"] {
-        assert_eq!(upgrade(keep_rollback).stdout, "The store has format 0.7.\n");
+        assert_eq!(upgrade(keep_rollback).stdout, "The store has format 0.8.\n");
         assert!(!is_older(dir));
     }
 }
