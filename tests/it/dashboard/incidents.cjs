@@ -20,6 +20,7 @@ require("./stage.cjs")(async ({ page, api, send, apns, broker, redis, pushes, un
   await find("ann+shop@example.com");
   await sees("Results for a similar spelling");
   // Case 92: what was refused is on record too.
+  await click("Show all rejected requests");
   await sees("/to/email");
 
   // He never got the code: a search says why, and the desk the rest.
