@@ -83,11 +83,13 @@ impl ProviderFactory {
         let BuiltProvider { adapter, concurrency } = self.outbox_provider(config);
         providers.insert(OUTBOX_PROVIDER.to_owned(), ConfiguredProvider { adapter, concurrency, pace: None });
         let outboxes = config.providers.iter().filter(|(_, provider)| provider.is_outbox());
+        let with_headers = config.providers.iter().filter(|(_, provider)| !provider.headers.is_empty());
         Ok(Policy {
             classes: parts.classes,
             rules: parts.rules,
             caps: parts.caps,
             providers,
+            email_headers: with_headers.map(|(name, provider)| (name.clone(), provider.headers.clone())).collect(),
             outbox_names: outboxes.map(|(name, _)| name.clone()).collect(),
             routes: parts.routes,
             route_rules: parts.route_rules,

@@ -1,7 +1,9 @@
 //! Parses a `[providers.<name>]` section according to its `kind`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use belfry_core::message::mail::{MAX_PROVIDER_HEADERS, header_error};
 use belfry_domain::ChannelKind;
 use belfry_provider_kit::kind::ProviderKind;
 use serde::Serialize;
@@ -16,6 +18,9 @@ pub struct ProviderConfig {
     pub kind: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate_limit: Option<SendRateLimitConfig>,
+    /// The headers for all of an email provider's messages.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, String>,
     /// The channel that the provider sends on; `None` for an outbox.
     #[serde(skip)]
     pub channel: Option<ChannelKind>,
@@ -75,7 +80,25 @@ pub(super) fn read_provider(
         reader.report(&kind_key, format!("expected one of {}{hint}", kind_names.join(", ")));
         return None;
     };
-    Some(ProviderConfig { rate_limit, ..(kind.read_config)(reader, key, kind.name)? })
+    let is_email = (kind.channel)() == Some(ChannelKind::Email);
+    let headers = if is_email { take_email_headers(reader, &format!("{key}.headers")) } else { BTreeMap::new() };
+    Some(ProviderConfig { rate_limit, headers, ..(kind.read_config)(reader, key, kind.name)? })
+}
+
+/// Reads and removes the table at `key`, which every kind of email provider has.
+fn take_email_headers(reader: &mut ConfigReader, key: &str) -> BTreeMap<String, String> {
+    let headers: BTreeMap<String, String> = reader.read_section(key).unwrap_or_default();
+    if headers.len() > MAX_PROVIDER_HEADERS {
+        reader.report(key, format!("must have at most {MAX_PROVIDER_HEADERS} headers"));
+    }
+    let list = Vec::from_iter(headers.clone());
+    for (index, (name, value)) in list.iter().enumerate() {
+        if let Some(problem) = header_error(name, value, &list[..index]) {
+            reader.report(&format!("{key}.{name}"), problem);
+        }
+    }
+    layers::remove(&mut reader.tree, key);
+    headers
 }
 
 /// Parses the keys of the section at `key` that are specific to its kind.
@@ -90,6 +113,7 @@ pub(super) fn read_settings<T: ProviderKind + DeserializeOwned + Serialize>(
     Some(ProviderConfig {
         kind,
         rate_limit: None,
+        headers: BTreeMap::new(),
         channel: T::channel(),
         settings: Arc::new(settings),
         displayed,

@@ -197,13 +197,7 @@ pub(super) fn plan_deliveries(
             send_at: submission.send_at,
             expires_at: submission.call_expiry(slot.channel, now).unwrap_or(expires_at),
             lease: class.lease,
-            content_hash: hash_with_settings(
-                content_hash,
-                policy
-                    .providers
-                    .get(provider)
-                    .and_then(|provider_config| provider_config.adapter.settings_fingerprint()),
-            ),
+            content_hash: hash_with_settings(content_hash, policy.settings_fingerprint(provider)),
             address_mask: address::mask(slot.channel, &slot.address),
             address_hash: slot.hash(context.secret),
             device: DeviceApp::from_parts(device.app, device.environment),

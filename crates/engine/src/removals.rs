@@ -150,10 +150,7 @@ pub(super) async fn with_content_hash(
         changed.apply_address_change(AddressChange::clone(&change));
         let rendered = engine.deps.renderer.render(&changed, claim.inputs.as_deref().unwrap_or_default()).await;
         let hash = rendered.map_err(|error| render_failure(engine, claim, error))?.hash;
-        let policy = engine.policy();
-        let settings =
-            policy.providers.get(&change.lane.provider).and_then(|provider| provider.adapter.settings_fingerprint());
-        change.content_hash = hash_with_settings(&hash, settings);
+        change.content_hash = hash_with_settings(&hash, engine.policy().settings_fingerprint(&change.lane.provider));
     }
     Ok(DeliveryEvent::AddressChanged(change))
 }

@@ -60,17 +60,12 @@ pub(super) async fn render_message(
         let filled = renderer.fill_badge(notification, delivery, payload).await;
         *payload = filled.map_err(|error| render_failure(engine, claim, error))?;
     }
-    let content_hash = hash_with_settings(&rendered.hash, provider.adapter.settings_fingerprint());
-    if content_hash != delivery.content_hash {
-        if delivery.this_send_may_have_arrived() && !matches_earlier_hash(&engine.policy(), &rendered.hash, delivery) {
-            return Err(DeliveryEvent::ContentChanged);
-        }
-        delivery.update(|updated| updated.content_hash = content_hash);
-    }
+    let policy = engine.policy();
+    apply_provider_settings(&policy, provider, delivery, &rendered.hash, &mut rendered.message)?;
     Ok(OutgoingMessage {
         channel: delivery.channel,
         class: delivery.class.clone(),
-        is_required: engine.policy().classes.get(&delivery.class).is_none_or(|class| class.required),
+        is_required: policy.classes.get(&delivery.class).is_none_or(|class| class.required),
         tenant: notification.tenant.clone(),
         environment: notification.environment.clone(),
         notification: notification.id,
@@ -95,6 +90,37 @@ pub(super) async fn render_message(
     })
 }
 
+/// Adds the provider's headers to an email, and records the hash of what is sent. `hash` is that of `message`.
+fn apply_provider_settings(
+    policy: &Policy,
+    provider: &ConfiguredProvider,
+    delivery: &mut DeliverySnapshot<'_>,
+    hash: &str,
+    message: &mut RenderedContent,
+) -> Result<(), DeliveryEvent> {
+    let name = &delivery.lane.provider;
+    let is_resend = delivery.this_send_may_have_arrived();
+    if let (Some(headers), RenderedContent::Email(email)) = (policy.email_headers.get(name), message) {
+        // The headers were configured after a call that may have arrived, whose copy must not have them either.
+        if is_resend && hash_with_settings(hash, provider.adapter.settings_fingerprint()) == delivery.content_hash {
+            return Ok(());
+        }
+        for (name, value) in headers {
+            if email.headers.iter().chain(&email.raw_headers).all(|(own, _)| !own.eq_ignore_ascii_case(name)) {
+                email.headers.push((name.clone(), value.clone()));
+            }
+        }
+    }
+    let content_hash = hash_with_settings(hash, policy.settings_fingerprint(name));
+    if content_hash != delivery.content_hash {
+        if is_resend && !matches_earlier_hash(policy, hash, delivery) {
+            return Err(DeliveryEvent::ContentChanged);
+        }
+        delivery.update(|updated| updated.content_hash = content_hash);
+    }
+    Ok(())
+}
+
 pub(super) fn render_failure(engine: &EngineState, claim: &Claim, error: MessageRenderError) -> DeliveryEvent {
     match error {
         MessageRenderError::Permanent(location) => {
@@ -109,9 +135,8 @@ pub(super) fn render_failure(engine: &EngineState, claim: &Claim, error: Message
 /// Whether the stored content hash matches `hash`, either combined with an earlier provider's settings fingerprint
 /// (after a failover) or alone (stored before fingerprints were introduced).
 fn matches_earlier_hash(policy: &Policy, hash: &str, delivery: &Delivery) -> bool {
-    let mut previous_providers = policy.providers.iter().filter(|(name, _)| delivery.has_failed_over_from(name));
+    let mut previous_providers = policy.providers.keys().filter(|name| delivery.has_failed_over_from(name));
     hash == delivery.content_hash
-        || previous_providers.any(|(_, provider)| {
-            hash_with_settings(hash, provider.adapter.settings_fingerprint()) == delivery.content_hash
-        })
+        || previous_providers
+            .any(|name| hash_with_settings(hash, policy.settings_fingerprint(name)) == delivery.content_hash)
 }

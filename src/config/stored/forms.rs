@@ -55,7 +55,9 @@ fn provider_form(examples: &[ExampleSection], kind: &RegisteredKind) -> Option<S
     let shared_keys = [family, "sendgrid", "smtp"].map(keys_of).concat();
     let mut keys = entry_keys(examples, example);
     if kind.name != "smtp" {
-        keys.extend(shared_keys.iter().filter(|shared| shared.key.starts_with("rate_limit.")).cloned());
+        let is_shared =
+            |key: &str| key.starts_with("rate_limit.") || key == "headers" && channel == Some(ChannelKind::Email);
+        keys.extend(shared_keys.iter().filter(|shared| is_shared(&shared.key)).cloned());
     }
     let mut fields = to_fields(&keys, &shared_keys, Allowlist::new(Section::Providers, kind.name));
     for field in &mut fields {

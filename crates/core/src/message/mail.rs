@@ -13,6 +13,8 @@ pub const MAX_HEADERS: usize = 50;
 /// Extra headers allowed in an email with an unsubscribe link:
 /// List-Unsubscribe and List-Unsubscribe-Post (RFC 8058).
 pub const UNSUBSCRIBE_HEADER_COUNT: usize = 2;
+/// Maximum number of headers that a provider's settings add to every email.
+pub const MAX_PROVIDER_HEADERS: usize = 10;
 pub const MAX_RAW_HEADERS: usize = 100;
 pub const MAX_ALTERNATIVES: usize = 5;
 pub const MAX_ATTACHMENTS: usize = 50;

@@ -56,6 +56,8 @@ pub struct Policy {
     pub caps: BTreeMap<String, Vec<Cap>>,
     /// Providers by name; always includes [`OUTBOX_PROVIDER`].
     pub providers: BTreeMap<String, ConfiguredProvider>,
+    /// The headers for all of a provider's email, for providers that have any.
+    pub email_headers: BTreeMap<String, BTreeMap<String, String>>,
     /// The providers of kind `outbox`.
     pub outbox_names: BTreeSet<String>,
     /// The default providers of each channel. A channel without any uses [`OUTBOX_PROVIDER`].
@@ -171,6 +173,14 @@ impl Policy {
     #[must_use]
     pub fn is_sensitive(&self, class: &str) -> bool {
         self.admission_rules(class).is_sensitive || !self.classes.contains_key(class)
+    }
+
+    /// Returns what a provider's settings add to its messages. If that changes, a resend is a different message.
+    #[must_use]
+    pub fn settings_fingerprint(&self, provider: &str) -> Option<String> {
+        let own = self.providers.get(provider)?.adapter.settings_fingerprint();
+        let Some(headers) = self.email_headers.get(provider) else { return own };
+        Some(headers.iter().fold(own.unwrap_or_default(), |text, (name, value)| format!("{text}\n{name}: {value}")))
     }
 
     /// Whether the emails of a class have an unsubscribe link.

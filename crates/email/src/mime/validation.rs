@@ -2,8 +2,8 @@
 //! ([`belfry_core::message::mail`]), so it fails only for a message that bypassed that validation.
 
 use belfry_core::message::mail::{
-    MAX_ATTACHMENTS, MAX_HEADERS, UNSUBSCRIBE_HEADER_COUNT, alternative_type_error, attachment_errors, header_error,
-    header_name_error, header_value_error,
+    MAX_ATTACHMENTS, MAX_HEADERS, MAX_PROVIDER_HEADERS, UNSUBSCRIBE_HEADER_COUNT, alternative_type_error,
+    attachment_errors, header_error, header_name_error, header_value_error,
 };
 use belfry_core::message::{AlternativeBody, Attachment};
 use thiserror::Error;
@@ -35,7 +35,7 @@ pub enum MailValidationError {
 
 /// Validates an email's custom headers and returns the first error.
 pub(super) fn check_headers(headers: &[(String, String)]) -> Result<(), MailValidationError> {
-    if headers.len() > MAX_HEADERS + UNSUBSCRIBE_HEADER_COUNT {
+    if headers.len() > MAX_HEADERS + UNSUBSCRIBE_HEADER_COUNT + MAX_PROVIDER_HEADERS {
         return Err(MailValidationError::TooManyHeaders);
     }
     let find_error = |(index, (name, value)): (usize, &(String, String))| {
