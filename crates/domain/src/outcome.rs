@@ -88,7 +88,7 @@ named_enum!(
         DeviceQuarantined = "device_quarantined",
         /// The device belongs to another app or platform now.
         DeviceMoved = "device_moved",
-        /// The address is suppressed because an earlier message hard-bounced.
+        /// The address is suppressed because an earlier message bounced.
         BouncedBefore = "bounced_before",
         /// The recipient opted out of this sender (STOP).
         SenderStopped = "sender_stopped",

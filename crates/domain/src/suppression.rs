@@ -15,7 +15,8 @@ use crate::time::UnixMs;
 named_enum!(
     /// Where a suppression comes from. If several apply, the earliest variant is reported as the reason.
     SuppressionKind {
-        /// The provider reported that the mailbox or number does not exist.
+        /// The provider reported that the address does not exist. With a class and an end, it rests an address that
+        /// keeps bouncing for other reasons.
         HardBounce = "hard_bounce",
         /// The recipient sent STOP to one sender; the provider refuses everything from that sender.
         Stop = "stop",
@@ -135,6 +136,9 @@ impl Suppression {
                 "not by this recipient, but through a link for someone else at the address or for the address alone; "
             }
             Some(Inheritance::OtherAddress) => "carried over from another address of this recipient; ",
+            None if self.kind == SuppressionKind::HardBounce && self.category.is_some() => {
+                "resting after soft bounces on several days; "
+            }
             None => "",
         };
         format!("{inheritance_text}{brand_text}{category_text}since {}{until_text}", format_time(self.since))

@@ -350,7 +350,7 @@ fn validate_new(
 ) -> Option<NewSuppression> {
     let SuppressionRequest { channel, address, kind, category, brand, until, note, keep_longer, .. } = request;
     let kind = kind.unwrap_or(SuppressionKind::Manual);
-    if let Some(detail) = category.as_deref().and_then(|name| category_error(name, kind, catalog)) {
+    if let Some(detail) = category.as_deref().and_then(|name| category_error(name, kind, until, catalog)) {
         problems.add("/category", detail);
     }
     let brand = brand.filter(|id| id != DEFAULT_BRAND);
@@ -393,10 +393,11 @@ fn validate_address(channel: Option<ChannelKind>, text: String, problems: &mut P
 }
 
 /// Rejects a category that would have no effect, so that nobody wrongly believes they have turned something off.
-fn category_error(name: &str, kind: SuppressionKind, catalog: &Catalog) -> Option<String> {
+fn category_error(name: &str, kind: SuppressionKind, until: Option<UnixMs>, catalog: &Catalog) -> Option<String> {
     match catalog.class_of(name) {
         Err(detail) => Some(detail),
-        Ok(_) if kind == SuppressionKind::HardBounce => {
+        // The rest after soft bounces has both, and must survive an export and import.
+        Ok(class) if kind == SuppressionKind::HardBounce && (until.is_none() || catalog.is_required(class)) => {
             Some("is not allowed with hard_bounce, which applies to every category".into())
         }
         Ok(class) if catalog.is_required(class) && !kind.blocks_required() => {

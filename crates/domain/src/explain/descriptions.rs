@@ -63,7 +63,7 @@ impl Reason {
                 "the provider previously rejected the device token, and the device has not registered since"
             }
             ReasonCode::DeviceMoved => "the device is now registered for another app or platform",
-            ReasonCode::BouncedBefore => "an earlier message to this address hard-bounced",
+            ReasonCode::BouncedBefore => "an earlier message to this address bounced",
             ReasonCode::SenderStopped => "the recipient opted out of this sender",
             ReasonCode::BlockedByHand => "the address was suppressed manually",
             ReasonCode::Complained => "the recipient reported an earlier message as spam",

@@ -119,7 +119,7 @@ impl ReceiptService {
         // Suppress first, because once the event is applied a repeated receipt counts as a duplicate.
         let mail_event = MailEvent { provider, mark, event_id: &receipt.event_id, status: &verdict };
         let outcome = self.suppress_unless_recorded(&delivery, &mail_event, event.as_ref()).await?;
-        match (verdict, accepted_event) {
+        match (&verdict, accepted_event) {
             (MailStatus::Unsubscribed, accepted_event) => {
                 self.record_engagement(&delivery, Engagement::Unsubscribed, accepted_event).await?;
             }
@@ -132,7 +132,10 @@ impl ReceiptService {
             _ => {}
         }
         let Some(event) = event else { return Ok(outcome) };
-        let recorded = self.apply_receipt_event(provider, delivery, &event).await?;
+        let recorded = self.apply_receipt_event(provider, delivery.clone(), &event).await?;
+        if mark.send == delivery.send {
+            self.update_streak(&delivery, &verdict).await?;
+        }
         Ok(if outcome == ReceiptOutcome::Applied && recorded != ReceiptOutcome::Duplicate { outcome } else { recorded })
     }
 
@@ -246,7 +249,7 @@ impl ReceiptService {
         Ok(key.to_string())
     }
 
-    async fn find_notification(&self, delivery: &Delivery) -> Result<Option<Notification>, StoreError> {
+    pub(super) async fn find_notification(&self, delivery: &Delivery) -> Result<Option<Notification>, StoreError> {
         // A delivery does not record its environment, so try each environment that really sends.
         let configured_environments: Vec<String> = (self.platform.policy)().environments.keys().cloned().collect();
         for environment in ["live".to_owned()].into_iter().chain(configured_environments) {
