@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use belfry_core::observe::{BounceIgnoredReason, ProviderEvent, TelemetryEvent};
 use belfry_core::policy::OUTBOX_PROVIDER;
-use belfry_core::policy::bounces::{DIRECTORY_BLOCK_STATUS, UNRESOLVED_ADDRESS_SUPPRESSION};
+use belfry_core::policy::bounces::{DELETED_WEBHOOK, DIRECTORY_BLOCK_STATUS, UNRESOLVED_ADDRESS_SUPPRESSION};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
@@ -89,32 +89,31 @@ pub(super) struct PendingBounce {
     in_spike: bool,
 }
 
-/// Records whether the mailbox exists and, if not, returns the suppression for its address. Outcomes simulated by the
+/// Records whether the mailbox or chat webhook exists and, if not, returns the suppression for its address. Outcomes simulated by the
 /// outbox are ignored.
 pub(super) fn detect_bounce(engine: &EngineState, delivery: &Delivery, event: &DeliveryEvent) -> Option<PendingBounce> {
     let DeliveryEvent::Called { outcome, .. } = event else { return None };
     let provider = &delivery.lane.provider;
-    if delivery.channel != ChannelKind::Email || provider == OUTBOX_PROVIDER {
+    if !matches!(delivery.channel, ChannelKind::Email | ChannelKind::Chat) || provider == OUTBOX_PROVIDER {
         return None;
     }
     let record_result =
         |is_bounce| engine.bounces.record(provider, &delivery.address_hash, is_bounce, engine.deps.clock.monotonic());
+    let is_deleted = |reason: &Reason| reason.detail.as_ref().is_some_and(|detail| detail.ends_with(DELETED_WEBHOOK));
     let reason = match outcome {
-        Outcome::RecipientGone { reason, .. } => reason,
+        Outcome::RecipientGone { reason, .. } if delivery.channel == ChannelKind::Email || is_deleted(reason) => reason,
         Outcome::Accepted { .. } => {
             record_result(false);
             return None;
         }
-        Outcome::Refused { .. } | Outcome::NotAccepted { .. } | Outcome::Throttled { .. } | Outcome::Unknown { .. } => {
-            return None;
-        }
+        _ => return None,
     };
     let now = engine.deps.clock.now();
     let codes = smtp_codes(reason);
     let is_directory_block = codes.as_ref().is_some_and(|codes| codes.ends_with(DIRECTORY_BLOCK_STATUS));
     let entry = SuppressionEntry {
         until: is_directory_block.then(|| now.plus(UNRESOLVED_ADDRESS_SUPPRESSION)),
-        note: codes,
+        note: if is_deleted(reason) { reason.detail.clone() } else { codes },
         ..SuppressionEntry::from_delivery(delivery, SuppressionKind::HardBounce, now)
     };
     Some(PendingBounce { provider: provider.clone(), entry, in_spike: record_result(true) })

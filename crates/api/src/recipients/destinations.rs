@@ -4,8 +4,9 @@ use axum::Json;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use belfry_core::destination::{Destination, is_url};
+use belfry_core::destination::{Destination, DestinationMap, is_url};
 use belfry_core::message::Address;
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::ADDRESS_PREFIX;
 use belfry_directory::destinations::PutDestinationResult;
 use belfry_directory::destinations::request::{NewDestination, SlackTarget, slack_target};
@@ -21,7 +22,7 @@ use crate::paging::{Page, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{CanReadOrSend, CanSend};
 use crate::request::recipient_auth::{KeyOrToken, OwnSlack};
-use crate::state::SharedApi;
+use crate::state::{Api, SharedApi};
 
 /// A stored destination.
 #[derive(Serialize, ToSchema)]
@@ -39,6 +40,10 @@ pub struct DestinationView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = SlackTarget, required = false)]
     slack: Option<Value>,
+    /// Present if the platform has reported the webhook as deleted. Nothing is sent until the URL is replaced.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    gone: bool,
 }
 
 page!(
@@ -47,8 +52,17 @@ page!(
 );
 
 impl DestinationView {
-    #[must_use]
-    pub fn masked((id, destination): (String, Destination)) -> Self {
+    /// Describes stored destinations, with what is known of their state.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn load(api: &Api, owner: &Owner, destinations: DestinationMap) -> Result<Vec<Self>, Problem> {
+        let are_gone =
+            api.call_store("suppressions", api.directory.suppressions.are_gone(owner, &destinations)).await?;
+        Ok(destinations.into_iter().zip(are_gone).map(|(entry, gone)| Self { gone, ..Self::masked(entry) }).collect())
+    }
+
+    fn masked((id, destination): (String, Destination)) -> Self {
         match slack_target(&destination.address) {
             Some(("email", email)) => {
                 let email = address::mask(ChannelKind::Email, &Address(email.to_owned()));
@@ -67,7 +81,7 @@ impl DestinationView {
     pub(crate) fn for_export((id, destination): (String, Destination)) -> Self {
         let Destination { brand, channel, address, mask, .. } = destination;
         let slack = slack_target(&address).map(|(field, value)| json!({field: value}));
-        Self { id, brand, channel, slack, address: if is_url(&address) { mask } else { address.0 } }
+        Self { id, brand, channel, slack, gone: false, address: if is_url(&address) { mask } else { address.0 } }
     }
 }
 
@@ -160,8 +174,8 @@ pub(crate) async fn read(
     DestinationPath { recipient, id }: DestinationPath,
 ) -> Result<Json<DestinationView>, Problem> {
     let mut stored = api.call_store("destination", api.directory.destinations.list(&auth.owner, &recipient)).await?;
-    let entry = stored.remove_entry(&id).filter(|(_, destination)| can_access(&auth, destination));
-    entry.map(DestinationView::masked).map(Json).ok_or_else(Problem::not_found)
+    stored.retain(|stored_id, destination| *stored_id == id && can_access(&auth, destination));
+    DestinationView::load(&api, &auth.owner, stored).await?.pop().map(Json).ok_or_else(Problem::not_found)
 }
 
 /// List a recipient's destinations
@@ -183,7 +197,7 @@ pub(crate) async fn list(
 ) -> Result<Json<DestinationPage>, Problem> {
     let mut stored = api.call_store("destination", api.directory.destinations.list(&auth.owner, &recipient)).await?;
     stored.retain(|_, destination| can_access(&auth, destination));
-    Ok(Json(Page::new(stored.into_iter().map(DestinationView::masked), None)))
+    Ok(Json(Page::new(DestinationView::load(&api, &auth.owner, stored).await?, None)))
 }
 
 /// Delete a destination

@@ -9,6 +9,9 @@ use serde_json::Value;
 pub const UNRESOLVED_ADDRESS_SUPPRESSION: Duration = Duration::from_secs(24 * 60 * 60);
 /// The enhanced status code with which Microsoft 365 refuses an address that is not in its directory.
 pub const DIRECTORY_BLOCK_STATUS: &str = "5.4.1";
+/// Ends the reason for a chat webhook that its platform can never bring back, unlike an archived channel or a chat that
+/// has blocked the bot.
+pub const DELETED_WEBHOOK: &str = "the webhook was deleted";
 
 /// Whether an SES `bounce` for these recipients is an out-of-office reply. SES reports those as transient bounces
 /// without any server diagnostic.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::crypto::suppression_tokens::SuppressionTokens;
+use belfry_core::destination::DestinationMap;
 use belfry_core::message::Address;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
@@ -197,6 +198,22 @@ impl SuppressionService {
         active_entries.retain(|entry| !entry.is_expired(now));
         active_entries.sort_by_key(|entry| (entry.since, entry.id(owner)));
         Ok(active_entries)
+    }
+
+    /// Returns for each destination whether its platform has reported it as deleted.
+    ///
+    /// # Errors
+    /// As [`Self::put`].
+    pub async fn are_gone(&self, owner: &Owner, destinations: &DestinationMap) -> Result<Vec<bool>, StoreError> {
+        let addressees = Vec::from_iter(destinations.values().map(|destination| Addressee {
+            owner: owner.clone(),
+            channel: destination.channel,
+            address_hash: destination.hash.clone(),
+        }));
+        let now = self.platform.clock.now();
+        let is_gone = |entry: &SuppressionEntry| entry.kind == SuppressionKind::HardBounce && !entry.is_expired(now);
+        let lookups = if addressees.is_empty() { Vec::new() } else { self.store.find_suppressions(addressees).await };
+        lookups.into_iter().map(|entries| Ok(entries?.iter().any(is_gone))).collect()
     }
 
     /// Removes a suppression. A STOP that only Belfry enforces still holds, until the person replies START.

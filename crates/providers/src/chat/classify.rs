@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use belfry_core::policy::bounces::DELETED_WEBHOOK;
 use belfry_domain::outcome::ThrottleScope;
 use belfry_domain::{Outcome, Reason, ReasonCode, UnixMs};
 use belfry_provider_kit::https::retry_after::parse_retry_after;
@@ -10,6 +11,9 @@ use belfry_provider_kit::https::{HttpsResponse, common};
 use serde_json::Value;
 
 use super::platform::ChatPlatform;
+
+/// Discord restricts clients that keep calling a webhook after this error.
+const DISCORD_UNKNOWN_WEBHOOK: u64 = 10_015;
 
 pub(super) fn classify(platform: ChatPlatform, response: &HttpsResponse, now: UnixMs) -> Outcome {
     let (body, body_text) = (response.json(), String::from_utf8_lossy(response.body.as_deref().unwrap_or_default()));
@@ -33,6 +37,10 @@ pub(super) fn classify(platform: ChatPlatform, response: &HttpsResponse, now: Un
         {
             recipient_gone()
         }
+        (ChatPlatform::Discord, 404) if body["code"] == DISCORD_UNKNOWN_WEBHOOK => Outcome::RecipientGone {
+            since: None,
+            reason: Reason::with_detail(ReasonCode::NoSuchRecipient, format!("{summary}, {DELETED_WEBHOOK}")),
+        },
         (ChatPlatform::Telegram, 403) | (_, 404 | 410) => recipient_gone(),
         (_, 401 | 403) => Outcome::Refused { reason: reason(ReasonCode::PolicyRefused) },
         (_, 400) => Outcome::Refused { reason: reason(ReasonCode::ContentRefused) },
