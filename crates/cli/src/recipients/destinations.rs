@@ -116,6 +116,13 @@ fn format_destinations(context: &CommandContext, destinations: &[Value]) -> Stri
     if destinations.is_empty() {
         return "no destinations found\n".into();
     }
-    let rows = Vec::from_iter(destinations.iter().map(|item| json_cells(item, &["id", "channel", "brand", "address"])));
+    let to_row = |item: &serde_json::Value| {
+        let mut cells = json_cells(item, &["id", "channel", "brand", "address"]);
+        if item["gone"] == true {
+            cells[3].push_str(" (deleted at the platform)");
+        }
+        cells
+    };
+    let rows = Vec::from_iter(destinations.iter().map(to_row));
     format_table(&context.output, &["ID", "CHANNEL", "BRAND", "ADDRESS"], &rows)
 }
