@@ -23,7 +23,7 @@ impl Config {
             workflows_path: self.workflows.path.clone(),
             channels_by_class: channels_by_class.collect(),
             required_classes: required_classes.map(|(name, _)| name.clone()).collect(),
-            unsubscribe_by_class: self.unsubscribe_by_class(),
+            class_pages: self.class_pages(),
             has_slack_app: self.has_slack_app(),
         }
     }

@@ -345,10 +345,9 @@ impl Config {
         }
     }
 
-    /// Returns, for every class, whether recipients can unsubscribe from it.
     #[must_use]
-    pub fn unsubscribe_by_class(&self) -> BTreeMap<String, bool> {
-        self.classes.iter().map(|(name, class)| (name.clone(), class.unsubscribe)).collect()
+    pub fn class_pages(&self) -> belfry_templates::lint::ClassPages {
+        self.classes.iter().map(|(name, class)| (name.clone(), class.to_page())).collect()
     }
 
     /// Returns the settings for building links, for a server that listens at `bound_address`.
@@ -359,7 +358,7 @@ impl Config {
             is_unreachable: self.are_links_unreachable(),
             sender: self.links.sender.clone(),
             keys: self.links.sealing_keys(),
-            pages: self.classes.iter().map(|(name, class)| (name.clone(), class.to_page())).collect(),
+            pages: self.class_pages(),
         }
     }
 

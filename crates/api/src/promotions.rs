@@ -21,7 +21,7 @@ use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin, CanEditTemplates, Permission as _};
 use crate::request::body::json_problem;
 use crate::state::{Api, SharedApi, store_problem};
-use crate::templates::request::{authoring_problem, deleted_template_problem, unsubscribe_by_class};
+use crate::templates::request::{authoring_problem, class_pages, deleted_template_problem};
 use crate::workflows::validation::authorize_fetches;
 
 /// Promote to another environment
@@ -93,7 +93,7 @@ async fn run(
     let planner = Planner {
         stores: &stores,
         policy: (api.deps.policy)(),
-        unsubscribe_by_class: unsubscribe_by_class(&api),
+        class_pages: class_pages(&api),
         tenant: &key.tenant,
         authorize: &|workflow, live| authorize_fetches(key, &audit, workflow, live).map_err(|problem| problem.detail),
         source: &source,

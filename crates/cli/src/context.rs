@@ -21,7 +21,7 @@ pub struct CliConfig {
     /// Each class's default channels, or those of its escalation.
     pub channels_by_class: BTreeMap<String, Vec<ChannelKind>>,
     pub required_classes: BTreeSet<String>,
-    pub unsubscribe_by_class: BTreeMap<String, bool>,
+    pub class_pages: belfry_templates::lint::ClassPages,
     pub has_slack_app: bool,
 }
 

@@ -96,10 +96,9 @@ fn finding_json(finding: &LintFinding) -> Value {
 
 pub(crate) async fn list_templates(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
     let catalog = admin.deps.node_services.template_catalog();
-    let unsubscribe_by_class =
-        (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.offers_unsubscribe)).collect();
+    let class_pages = (api.deps.policy)().links.pages.clone();
     run_blocking(move || {
-        let findings = lint_catalog(&catalog, &unsubscribe_by_class);
+        let findings = lint_catalog(&catalog, &class_pages);
         let template_json = |name: &str| {
             let meta = catalog.meta(name)?;
             let lint = Value::from_iter(findings.iter().filter(|finding| finding.template == name).map(finding_json));

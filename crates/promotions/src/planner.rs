@@ -17,7 +17,7 @@ use belfry_request::json;
 use belfry_request::object::RequestObject as _;
 use belfry_templates::FilesByPath;
 use belfry_templates::diff::diff_file;
-use belfry_templates::lint::UnsubscribeByClass;
+use belfry_templates::lint::ClassPages;
 use belfry_templates::stored::{MAX_TEMPLATES, publish_warnings};
 use belfry_workflows::definitions::{MAX_WORKFLOWS, expression_problems, reference_problems};
 use belfry_workflows::{step_warnings, template_warnings};
@@ -43,7 +43,7 @@ type AuthorizeWorkflow<'a> = dyn Fn(&Workflow, Option<&Workflow>) -> Result<(), 
 pub struct Planner<'a> {
     pub stores: &'a Stores<'a>,
     pub policy: Arc<Policy>,
-    pub unsubscribe_by_class: UnsubscribeByClass,
+    pub class_pages: ClassPages,
     pub tenant: &'a str,
     pub authorize: &'a AuthorizeWorkflow<'a>,
     pub source: &'a Environment,
@@ -194,7 +194,7 @@ impl Planner<'_> {
             None => self
                 .stores
                 .templates
-                .draft_from_folder(name, self.unsubscribe_by_class.clone())
+                .draft_from_folder(name, self.class_pages.clone())
                 .await
                 .map_err(PromotionError::Template)?,
         };

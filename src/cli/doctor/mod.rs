@@ -216,7 +216,7 @@ fn check_templates(config: &Config) -> CheckResult {
         let message = format!("{} does not exist: the built-in templates are used", path.display());
         return CheckResult::new("templates", CheckVerdict::Note, message);
     }
-    let findings = lint(path, &config.unsubscribe_by_class());
+    let findings = lint(path, &config.class_pages());
     if belfry_cli::templates::has_warnings_or_errors(&findings) {
         let finding_count = findings.len();
         let noun = if finding_count == 1 { "finding" } else { "findings" };

@@ -10,7 +10,7 @@ use belfry_request::json::child_pointer;
 use belfry_request::object::{Field, members, request, require_object};
 use belfry_request::rules::{self, Reader, Rule};
 use belfry_request::schema::Kind;
-use belfry_templates::lint::UnsubscribeByClass;
+use belfry_templates::lint::ClassPages;
 use belfry_templates::stored::{AuthoringError, Draft, MAX_TEMPLATES, TemplateRecord, VersionEntry, WriteError};
 use belfry_templates::{FilesByPath, NAME_RULE, TemplateCatalog, TemplateError, is_valid_template_name};
 
@@ -160,17 +160,16 @@ pub(crate) async fn find_version(
     let is_base = ["live", "latest", "base"].contains(&selector)
         || folder.freeze(name, None).is_ok_and(|template| template.version == selector);
     let Some(origin) = base_origin.filter(|_| is_base) else { return Ok(None) };
-    let draft_future = api.deps.templates.draft_from_folder(name, unsubscribe_by_class(api));
+    let draft_future = api.deps.templates.draft_from_folder(name, class_pages(api));
     Ok(draft_future.await.map_err(authoring_problem)?.map(|draft| (draft, origin.name())))
 }
 
 pub(super) async fn compile(api: &Api, owner: &Owner, name: &str, files: FilesByPath) -> Result<Draft, Problem> {
-    api.deps.templates.compile(owner, name, files, unsubscribe_by_class(api)).await.map_err(authoring_problem)
+    api.deps.templates.compile(owner, name, files, class_pages(api)).await.map_err(authoring_problem)
 }
 
-/// Returns, for each class, whether its messages offer an unsubscribe link.
-pub(crate) fn unsubscribe_by_class(api: &Api) -> UnsubscribeByClass {
-    (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.offers_unsubscribe)).collect()
+pub(crate) fn class_pages(api: &Api) -> ClassPages {
+    (api.deps.policy)().links.pages.clone()
 }
 
 pub(crate) fn authoring_problem(error: AuthoringError) -> Problem {

@@ -122,7 +122,7 @@ pub fn run(context: &CommandContext, command: &TemplatesCommand) -> anyhow::Resu
         TemplatesCommand::New(args) => new::run(context, &resolve_folder(&None)?, args),
         TemplatesCommand::Lint { folder: folder_arg } => {
             let folder = resolve_folder(folder_arg)?;
-            let classes = context.load_config()?.unsubscribe_by_class;
+            let classes = context.load_config()?.class_pages;
             let findings = match (folder_arg, TemplateCatalog::is_missing_default_dir(&folder)) {
                 // Without a custom templates folder, lint the built-in templates.
                 (None, true) => lint_catalog(&TemplateCatalog::built_in().map_err(compile_error)?, &classes),

@@ -231,7 +231,7 @@ pub struct LinkPolicy {
 }
 
 /// How a class is presented to recipients.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClassPage {
     /// Whether the class's emails include a way to unsubscribe.
     pub offers_unsubscribe: bool,

@@ -12,7 +12,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_domain::UnixMs;
 use belfry_sandbox::Sandbox;
 use belfry_templates::TemplateCatalog;
-use belfry_templates::lint::UnsubscribeByClass;
+use belfry_templates::lint::ClassPages;
 use belfry_templates::stored::{Change, MAX_TEMPLATES, MAX_VERSIONS, StoredTemplates, WriteError};
 use tokio::sync::watch;
 
@@ -62,7 +62,7 @@ fn node(h: &Harness, clock: &Arc<SteppedClock>) -> Arc<StoredTemplates> {
 async fn save(node: &StoredTemplates, name: &str, text: &str, change: Change<'_>) -> Result<String, WriteError> {
     let meta = "description = 'Test'\nchannels = ['sms']\nlocale = 'en'\n";
     let files = [("meta.toml".to_owned(), meta.to_owned()), ("sms.txt".to_owned(), text.to_owned())].into();
-    let version = node.compile(&acme(), name, files, UnsubscribeByClass::new()).await.unwrap().version;
+    let version = node.compile(&acme(), name, files, ClassPages::new()).await.unwrap().version;
     node.save(&acme(), name, &version, change).await.unwrap().map(|()| version.version)
 }
 

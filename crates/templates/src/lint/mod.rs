@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
 
+use belfry_core::crypto::links::ClassPage;
 use belfry_core::message::sms::count_sms_segments;
 use belfry_core::message::{EmailMessage, RenderedContent};
 use belfry_domain::ChannelKind;
@@ -68,13 +69,13 @@ const LARGE_ATTACHMENTS_BYTES: usize = 256 * 1024;
 /// Gmail clips an email above this size.
 const GMAIL_CLIP_BYTES: usize = 102 * 1024;
 
-/// The configured classes, each with whether recipients can unsubscribe from it.
-pub type UnsubscribeByClass = BTreeMap<String, bool>;
+/// The configured classes, each with the links that its emails get.
+pub type ClassPages = BTreeMap<String, ClassPage>;
 
 /// Lints every template under `dir`, and the folder's shared files that built-in templates use. If compilation fails,
 /// returns the compile errors as findings.
 #[must_use]
-pub fn lint(dir: &Path, classes: &UnsubscribeByClass) -> Vec<LintFinding> {
+pub fn lint(dir: &Path, classes: &ClassPages) -> Vec<LintFinding> {
     match TemplateCatalog::with_built_in_fallback(&FolderContents::read(dir)) {
         Ok(catalog) => {
             let is_in_folder = |finding: &LintFinding| {
@@ -99,16 +100,12 @@ pub fn lint(dir: &Path, classes: &UnsubscribeByClass) -> Vec<LintFinding> {
 
 /// Lints compiled templates.
 #[must_use]
-pub fn lint_catalog(catalog: &TemplateCatalog, classes: &UnsubscribeByClass) -> Vec<LintFinding> {
+pub fn lint_catalog(catalog: &TemplateCatalog, classes: &ClassPages) -> Vec<LintFinding> {
     catalog.by_name.values().flat_map(|template| lint_template(catalog, template, classes)).collect()
 }
 
 /// Lints one template of the catalog.
-pub(crate) fn lint_template(
-    catalog: &TemplateCatalog,
-    template: &Template,
-    classes: &UnsubscribeByClass,
-) -> Vec<LintFinding> {
+pub(crate) fn lint_template(catalog: &TemplateCatalog, template: &Template, classes: &ClassPages) -> Vec<LintFinding> {
     let mut linter = TemplateLinter { template, findings: Vec::new() };
     linter.report_compile_warnings();
     linter.check_wording();

@@ -4,23 +4,23 @@ use std::collections::BTreeSet;
 
 use belfry_domain::ChannelKind;
 
-use super::{LintLevel, TemplateLinter, UnsubscribeByClass};
+use super::{ClassPages, LintLevel, TemplateLinter};
 use crate::files::{HTML, META, MJML, TEXT};
 use crate::page::elements::referenced_files;
 use crate::template::{LINK_VARIABLES, Template};
 
 impl TemplateLinter<'_> {
-    pub(super) fn check_unsubscribe(&mut self, classes: &UnsubscribeByClass) {
+    pub(super) fn check_unsubscribe(&mut self, classes: &ClassPages) {
         let meta = &self.template.meta;
         let Some(class) = meta.class.clone() else { return };
-        let Some(allows_unsubscribe) = classes.get(&class) else {
+        let Some(page) = classes.get(&class) else {
             let class_names: Vec<&str> = classes.keys().map(String::as_str).collect();
             let message =
                 format!("`{class}` is not a configured class; configured classes: {}", class_names.join(", "));
             self.add_finding(LintLevel::Warning, "unknown_class", (META, 0), message);
             return;
         };
-        if !allows_unsubscribe {
+        if !page.offers_unsubscribe {
             return;
         }
         for path in self.template.bodies_without_unsubscribe() {

@@ -9,7 +9,7 @@ use super::StoredTemplates;
 use super::draft::{CompileDraft, Draft};
 use crate::files::template_error;
 use crate::folder::FilesByPath;
-use crate::lint::UnsubscribeByClass;
+use crate::lint::ClassPages;
 use crate::template::Execution;
 use crate::{TemplateCatalog, TemplateError};
 
@@ -35,7 +35,7 @@ impl StoredTemplates {
         owner: &Owner,
         name: &str,
         files: FilesByPath,
-        classes: UnsubscribeByClass,
+        classes: ClassPages,
     ) -> Result<Draft, AuthoringError> {
         let job = CompileDraft::new(name, files, &self.folder(), classes).map_err(AuthoringError::Invalid)?;
         let compiled = match self.sandbox.run(Requester::new(&owner.tenant, Purpose::Authoring), job, None).await {
@@ -56,11 +56,7 @@ impl StoredTemplates {
     ///
     /// # Errors
     /// [`AuthoringError::Busy`].
-    pub async fn draft_from_folder(
-        &self,
-        name: &str,
-        classes: UnsubscribeByClass,
-    ) -> Result<Option<Draft>, AuthoringError> {
+    pub async fn draft_from_folder(&self, name: &str, classes: ClassPages) -> Result<Option<Draft>, AuthoringError> {
         let name = name.to_owned();
         let folder = self.folder();
         let permit = self.lint_permits.clone().acquire_owned().await;

@@ -13,7 +13,7 @@ use super::sandboxed::Summary;
 use crate::error::TemplateError;
 use crate::files::{SAMPLE, SOURCE_HASH, TemplateFiles, template_error};
 use crate::folder::{FilesByPath, FolderContents, check_submitted_files, referenced_shared_files};
-use crate::lint::{LintFinding, UnsubscribeByClass, lint_template};
+use crate::lint::{ClassPages, LintFinding, lint_template};
 use crate::overlay::find_conflicting_bodies;
 use crate::page::markdown;
 use crate::template::{Execution, Template};
@@ -133,7 +133,7 @@ pub struct Draft {
 impl Draft {
     /// Builds a draft from a folder or built-in template, with the files needed to store an identical copy. Lints it,
     /// which renders every sample.
-    pub(super) fn from_folder(folder: &Arc<TemplateCatalog>, name: &str, classes: &UnsubscribeByClass) -> Option<Self> {
+    pub(super) fn from_folder(folder: &Arc<TemplateCatalog>, name: &str, classes: &ClassPages) -> Option<Self> {
         let template = folder.by_name.get(name)?;
         let lint = lint_template(folder, template, classes);
         let version = TemplateVersion::new(template, folder.sources.own_files(name)?, lint);
@@ -147,7 +147,7 @@ pub struct CompileDraft {
     name: String,
     sources: FilesByPath,
     added_files: FilesByPath,
-    classes: UnsubscribeByClass,
+    classes: ClassPages,
 }
 
 impl CompileDraft {
@@ -155,7 +155,7 @@ impl CompileDraft {
         name: &str,
         files: FilesByPath,
         folder: &TemplateCatalog,
-        classes: UnsubscribeByClass,
+        classes: ClassPages,
     ) -> Result<Self, Vec<TemplateError>> {
         if files.values().map(String::len).sum::<usize>() > MAX_TEMPLATE_BYTES {
             return Err(too_large(name, MAX_TEMPLATE_BYTES, ""));

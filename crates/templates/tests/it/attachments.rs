@@ -5,7 +5,7 @@ use std::path::Path;
 
 use belfry_domain::ChannelKind;
 use belfry_templates::diff::diff;
-use belfry_templates::lint::{LintLevel, UnsubscribeByClass, lint};
+use belfry_templates::lint::{ClassPages, LintLevel, lint};
 use belfry_templates::preview::{PreviewOptions, preview};
 use belfry_templates::{TemplateCatalog, TemplateImportError, hash};
 use tempfile::TempDir;
@@ -206,7 +206,7 @@ fn missing_mjml_image_is_reported_with_its_line() {
 #[test]
 fn the_lint_reports_unused_attachments() {
     let dir = dir_with_attachments("<p>x</p>", &[("t/attachments/a.png", PNG)]);
-    let findings = lint(dir.path(), &UnsubscribeByClass::new());
+    let findings = lint(dir.path(), &ClassPages::new());
     let unused_files: Vec<&str> = findings
         .iter()
         .filter(|finding| finding.rule == "unused_attachment")
@@ -215,7 +215,7 @@ fn the_lint_reports_unused_attachments() {
     assert_eq!(unused_files, ["attachments/a.png"]);
     assert!(findings.iter().all(|finding| finding.rule != "large_mail"));
     write_binary_files(dir.path(), &[("t/attachments/terms.pdf", &vec![7; 300 * 1024])]);
-    let large_mail_messages: Vec<String> = lint(dir.path(), &UnsubscribeByClass::new())
+    let large_mail_messages: Vec<String> = lint(dir.path(), &ClassPages::new())
         .into_iter()
         .filter(|finding| finding.rule == "large_mail")
         .map(|finding| finding.message)
@@ -225,10 +225,8 @@ fn the_lint_reports_unused_attachments() {
     let output = preview(&catalog, "t", &PreviewOptions::default(), None).unwrap().terminal_output;
     assert!(output.contains("Attachment: Terms 7.pdf (application/pdf, 300 KiB)\n"), "{output}");
     write_binary_files(dir.path(), &[("t/html.html", b"<img src=\"cid:a.png\">{{ order|date }}")]);
-    let sample_finding = lint(dir.path(), &UnsubscribeByClass::new())
-        .into_iter()
-        .find(|finding| finding.rule == "sample_fails")
-        .unwrap();
+    let sample_finding =
+        lint(dir.path(), &ClassPages::new()).into_iter().find(|finding| finding.rule == "sample_fails").unwrap();
     assert!(
         sample_finding.message.contains("invalid time") && sample_finding.file == "html.html",
         "{sample_finding:?}"
@@ -292,7 +290,7 @@ fn the_lint_warns_of_a_template_tag_in_a_text_attachment() {
         (b"\x00\xff{{ start }}", &[]),
     ] {
         let dir = dir_with_attachments("<p>x</p>", &[("t/attachments/key.bin", content)]);
-        let mut findings = lint(dir.path(), &UnsubscribeByClass::new());
+        let mut findings = lint(dir.path(), &ClassPages::new());
         findings.retain(|finding| finding.rule == "unrendered_attachment");
         assert_eq!(Vec::from_iter(findings.iter().map(|finding| finding.line)), expected_lines);
         assert!(

@@ -1,12 +1,13 @@
 //! The template lint reports each problem with its file and line, and has no warnings for the built-in templates.
 
+use belfry_core::crypto::links::ClassPage;
 use belfry_templates::TemplateCatalog;
-use belfry_templates::lint::{LintFinding, LintLevel, UnsubscribeByClass, lint, lint_catalog};
+use belfry_templates::lint::{ClassPages, LintFinding, LintLevel, lint, lint_catalog};
 
 use crate::{META, template_dir};
 
 /// A subset of the built-in classes, each with whether it needs an unsubscribe link.
-fn classes() -> UnsubscribeByClass {
+fn classes() -> ClassPages {
     [
         ("code", false),
         ("receipt", false),
@@ -15,7 +16,7 @@ fn classes() -> UnsubscribeByClass {
         ("digest", true),
         ("marketing", true),
     ]
-    .map(|(name, unsubscribe)| (name.to_owned(), unsubscribe))
+    .map(|(name, offers_unsubscribe)| (name.to_owned(), ClassPage { offers_unsubscribe, ..ClassPage::default() }))
     .into()
 }
 

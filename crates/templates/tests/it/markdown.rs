@@ -1,6 +1,6 @@
 //! Email bodies in Markdown.
 
-use belfry_templates::lint::{UnsubscribeByClass, lint_catalog};
+use belfry_templates::lint::{ClassPages, lint_catalog};
 use belfry_templates::preview::render_samples;
 use belfry_templates::read_folder;
 use proptest::prelude::*;
@@ -235,8 +235,7 @@ fn translations_get_their_own_footer_and_lint_reads_the_markdown() {
     ]);
     let german = render_samples(&catalog, "t", "de").unwrap().remove(0).1.unwrap();
     assert!(body_text(&german).contains("Hallo") && body_text(&german).contains("Abbestellen"));
-    let findings =
-        lint_catalog(&catalog, &UnsubscribeByClass::new()).into_iter().filter(|finding| finding.template == "t");
+    let findings = lint_catalog(&catalog, &ClassPages::new()).into_iter().filter(|finding| finding.template == "t");
     let findings =
         Vec::from_iter(findings.map(|finding| format!("{}:{} {}", finding.file, finding.line, finding.rule)));
     assert_eq!(findings, ["body.md:2 sample_lacks", "body.md:2 unescaped", "sv/body.md:0 missing_translation"]);

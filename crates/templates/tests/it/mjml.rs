@@ -1,7 +1,7 @@
 //! MJML and CSS inlining, tested through the crate's public API.
 
 use belfry_domain::ChannelKind;
-use belfry_templates::lint::{UnsubscribeByClass, lint};
+use belfry_templates::lint::{ClassPages, lint};
 use belfry_templates::{RenderErrorKind, TemplateCatalog, hash};
 
 use crate::{META, render, render_email, single_template, template_dir, template_inputs, write_files};
@@ -135,6 +135,6 @@ fn css_is_inlined_in_a_page_built_from_several_files() {
     assert!(html.contains("<p>&lt;</p>"), "{html}");
     write_files(dir.path(), &[("t/meta.toml", META), ("t/html.html", "\n<style>p { color: {{ a }} }</style><p>x</p>")]);
     let styles_finding =
-        lint(dir.path(), &UnsubscribeByClass::new()).into_iter().find(|finding| finding.rule == "styles").unwrap();
+        lint(dir.path(), &ClassPages::new()).into_iter().find(|finding| finding.rule == "styles").unwrap();
     assert_eq!((styles_finding.file.as_str(), styles_finding.line), ("html.html", 2));
 }

@@ -1,6 +1,6 @@
 //! The templates folder adds to the built-in templates, overrides them and shares their layout.
 
-use belfry_templates::lint::{LintLevel, UnsubscribeByClass, lint};
+use belfry_templates::lint::{ClassPages, LintLevel, lint};
 use belfry_templates::scaffold::{ScaffoldError, copy_shared_files, create_template};
 use belfry_templates::{TemplateCatalog, TemplateOrigin};
 
@@ -101,7 +101,7 @@ fn an_unrelated_file_with_a_built_in_name_does_not_break_the_built_in_templates(
         assert!(layout_error.contains(reason), "{layout_error}");
         assert_eq!(catalog.warnings().next(), None);
     }
-    let findings = lint(template_dir(&[("_shared/kit.html", "")]).path(), &UnsubscribeByClass::new());
+    let findings = lint(template_dir(&[("_shared/kit.html", "")]).path(), &ClassPages::new());
     assert_eq!(findings.len(), 10, "{findings:?}");
     assert!(findings.iter().all(|finding| (finding.rule, finding.level) == ("built_in_layout", LintLevel::Info)));
 }
@@ -121,7 +121,7 @@ fn new_templates_compile_and_pass_the_lint() {
     create_template(&dir, "hello", None).unwrap();
     create_template(&dir, "invoice", Some("receipt")).unwrap();
     create_template(&dir, "login_code", None).unwrap();
-    let classes = UnsubscribeByClass::from(["code", "receipt"].map(|name| (name.to_owned(), false)));
+    let classes = ClassPages::from(["code", "receipt"].map(|name| (name.to_owned(), Default::default())));
     assert_eq!(lint(&dir, &classes), []);
 
     assert_eq!(copy_shared_files(&dir).unwrap().len(), 5);

@@ -2,7 +2,7 @@
 
 use belfry_domain::ChannelKind;
 use belfry_templates::TemplateCatalog;
-use belfry_templates::lint::{LintLevel, UnsubscribeByClass, lint};
+use belfry_templates::lint::{ClassPages, LintLevel, lint};
 
 use crate::{META, body_text, load_warnings, render, template_dir, template_inputs};
 
@@ -15,7 +15,7 @@ fn a_missing_include_fails_only_the_messages_that_execute_it() {
     assert_eq!(body_text(&render_sms(r#"{"vip": false}"#).unwrap()), "Hi");
     assert_eq!(render_sms(r#"{"vip": true}"#).unwrap_err().file, "t/sms.txt");
 
-    let findings = lint(dir.path(), &UnsubscribeByClass::new());
+    let findings = lint(dir.path(), &ClassPages::new());
     let finding = findings.iter().find(|finding| finding.rule == "compile").unwrap();
     assert_eq!((finding.level, finding.file.as_str(), finding.line), (LintLevel::Warning, "sms.txt", 1));
 }

@@ -1,6 +1,6 @@
 //! Neither Markdown, the generated text nor tracking cuts or alters a URL.
 
-use belfry_templates::lint::{UnsubscribeByClass, lint_catalog};
+use belfry_templates::lint::{ClassPages, lint_catalog};
 use belfry_templates::plain::from_html;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -149,7 +149,7 @@ fn lint_reports_a_value_in_a_query_string_in_any_part() {
     let url = "https://x.test/confirm?email={{ email }}";
     let body = format!("Hello\n\n[Confirm]({url})");
     let catalog = single_template(&[("body.md", &body), ("sms.txt", url)]);
-    let mut findings = lint_catalog(&catalog, &UnsubscribeByClass::new());
+    let mut findings = lint_catalog(&catalog, &ClassPages::new());
     findings.retain(|finding| finding.rule == "unencoded_value");
     let locations = Vec::from_iter(findings.iter().map(|finding| (finding.file.as_str(), finding.line)));
     assert_eq!(locations, [("body.md", 3), ("sms.txt", 1)]);
