@@ -11,6 +11,7 @@ pub mod cells;
 mod comparisons;
 pub mod conditions;
 pub mod diff;
+pub mod email_risks;
 pub mod error;
 mod execution;
 pub mod expression;

@@ -48,6 +48,38 @@ pub fn count_sms_segments(text: &str) -> usize {
     segment_count
 }
 
+/// A character outside the GSM alphabet, without which a text would need fewer segments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CostlyCharacter {
+    pub character: char,
+    pub segments: usize,
+    pub segments_without: usize,
+}
+
+impl CostlyCharacter {
+    /// Returns `None` if the text has a letter outside the alphabet, because its language then needs the other encoding.
+    #[must_use]
+    pub fn find(text: &str) -> Option<Self> {
+        let mut foreign = text.chars().filter(|character| gsm_width(*character).is_none());
+        let character = foreign.clone().next().filter(|_| !foreign.any(char::is_alphanumeric))?;
+        let segments = count_sms_segments(text);
+        let segments_without = count_sms_segments(&text.replace(|character| gsm_width(character).is_none(), " "));
+        (segments_without < segments).then_some(Self { character, segments, segments_without })
+    }
+}
+
+impl std::fmt::Display for CostlyCharacter {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            out,
+            "the character U+{:04X} is outside the GSM alphabet, so the SMS needs {} segments instead of {}",
+            u32::from(self.character),
+            self.segments,
+            self.segments_without
+        )
+    }
+}
+
 /// Returns a character's width in GSM 03.38: one in the basic alphabet, two in the extension, `None` otherwise.
 fn gsm_width(c: char) -> Option<usize> {
     const BASIC: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?\

@@ -1,7 +1,7 @@
 //! Finds images that email clients do not show, or that are not described. It reads the rendered sample, so it covers
 //! HTML, MJML and Markdown.
 
-use super::{LintLevel, TemplateLinter, wording};
+use super::TemplateLinter;
 use crate::page::markup::{HtmlToken, tokenize_html};
 
 /// Each finding costs a pass over the template's files.
@@ -10,7 +10,7 @@ const MAX_FINDINGS: usize = 10;
 const PLACEHOLDER_ALT_TEXT: &str = "Description";
 
 impl TemplateLinter<'_> {
-    pub(super) fn check_images(&mut self, html: &str, locale: &str) {
+    pub(super) fn check_images(&mut self, html: &str, body_path: &str) {
         let tokens = tokenize_html(html);
         let image_attributes = |name: &'static str| {
             tokens.iter().filter_map(move |token| match token {
@@ -22,24 +22,13 @@ impl TemplateLinter<'_> {
             image_attributes("src").filter_map(|url| Some((url, url_problem(url)?))).take(MAX_FINDINGS)
         {
             let message = format!("{problem}; use a full https:// URL, or attach the image and write `cid:<file>`");
-            self.report_image("image_source", url, locale, message);
+            self.warn_at_text("image_source", url, body_path, message);
         }
         if let Some(alt) = image_attributes("alt").find(|alt| alt.eq_ignore_ascii_case(PLACEHOLDER_ALT_TEXT)) {
             let message = "an image still has the placeholder text \"Description\", which screen readers say and clients \
                            that block images show; describe the image";
-            self.report_image("image_alt", alt, locale, message.into());
+            self.warn_at_text("image_alt", alt, body_path, message.into());
         }
-    }
-
-    /// Adds a warning at the first line that has `text`.
-    fn report_image(&mut self, rule: &'static str, text: &str, locale: &str, message: String) {
-        let body_path = self.template.find_body(locale).1.unwrap_or_default();
-        // Text that is not in the body comes from a shared file or from the data.
-        let files = &self.template.files.files;
-        let source = files.get_key_value(&body_path).into_iter().chain(files).find(|(_, file)| file.contains(text));
-        let location =
-            source.map_or((body_path.as_str(), 0), |(path, file)| (path.as_str(), wording::line_of(file, text)));
-        self.add_finding(LintLevel::Warning, rule, location, message);
     }
 }
 

@@ -2,6 +2,7 @@
 //! state, and missing parts.
 
 mod images;
+mod messages;
 mod placeholders;
 mod query_values;
 mod translations;
@@ -15,16 +16,14 @@ use std::fmt;
 use std::path::Path;
 
 use belfry_core::crypto::links::ClassPage;
-use belfry_core::message::sms::count_sms_segments;
-use belfry_core::message::{EmailMessage, RenderedContent};
 use belfry_domain::ChannelKind;
 
-use crate::files::{HTML, HTML_SOURCES, MARKDOWN, META, PARTS, SAMPLE, SHARED, SMS, TEXT, is_attachment};
+use crate::files::{HTML, HTML_SOURCES, MARKDOWN, META, PARTS, SAMPLE, SHARED, TEXT, is_attachment};
 use crate::folder::FolderContents;
 use crate::inputs::RenderInputs;
 use crate::json::Json;
 use crate::page::markdown;
-use crate::preview::{PreviewOptions, decoded_len, lint_rule_for, sample_slot};
+use crate::preview::{PreviewOptions, lint_rule_for, sample_slot};
 use crate::template::Template;
 use crate::{RenderError, TemplateCatalog, TemplateOrigin, attachments};
 
@@ -64,11 +63,6 @@ pub struct LintFinding {
     pub missing_variable: Option<String>,
 }
 
-/// Total attachment size in bytes above which the lint reports an email, since every recipient downloads it.
-const LARGE_ATTACHMENTS_BYTES: usize = 256 * 1024;
-/// Gmail clips an email above this size.
-const GMAIL_CLIP_BYTES: usize = 102 * 1024;
-
 /// The configured classes, each with the links that its emails get.
 pub type ClassPages = BTreeMap<String, ClassPage>;
 
@@ -106,7 +100,7 @@ pub fn lint_catalog(catalog: &TemplateCatalog, classes: &ClassPages) -> Vec<Lint
 
 /// Lints one template of the catalog.
 pub(crate) fn lint_template(catalog: &TemplateCatalog, template: &Template, classes: &ClassPages) -> Vec<LintFinding> {
-    let mut linter = TemplateLinter { template, findings: Vec::new() };
+    let mut linter = TemplateLinter { template, classes, findings: Vec::new() };
     linter.report_compile_warnings();
     linter.check_wording();
     linter.check_unsafe_values();
@@ -120,7 +114,7 @@ pub(crate) fn lint_template(catalog: &TemplateCatalog, template: &Template, clas
     linter.check_locale_folders();
     linter.check_translations();
     linter.check_samples(catalog);
-    linter.check_unsubscribe(classes);
+    linter.check_unsubscribe();
     linter
         .findings
         .sort_by(|left, right| (&left.file, left.line, left.rule).cmp(&(&right.file, right.line, right.rule)));
@@ -130,6 +124,7 @@ pub(crate) fn lint_template(catalog: &TemplateCatalog, template: &Template, clas
 
 struct TemplateLinter<'a> {
     template: &'a Template,
+    classes: &'a ClassPages,
     findings: Vec<LintFinding>,
 }
 
@@ -150,6 +145,15 @@ impl TemplateLinter<'_> {
             level,
             missing_variable: None,
         });
+    }
+
+    /// Adds a warning at the first line that has `text`. If the file at `path` lacks it, it comes from a shared file or
+    /// from the data.
+    fn warn_at_text(&mut self, rule: &'static str, text: &str, path: &str, message: String) {
+        let files = &self.template.files.files;
+        let source = files.get_key_value(path).into_iter().chain(files).find(|(_, file)| file.contains(text));
+        let location = source.map_or((path, 0), |(path, file)| (path.as_str(), wording::line_of(file, text)));
+        self.add_finding(LintLevel::Warning, rule, location, message);
     }
 
     /// Names the variable whose absence caused the latest finding.
@@ -393,36 +397,6 @@ impl TemplateLinter<'_> {
             let file = error.file.strip_prefix(&format!("{}/", self.template.files.name)).unwrap_or(&error.file);
             let message = "fails for a recipient whose profile lacks this value; supply a fallback with `default`";
             self.add_finding(LintLevel::Warning, "needs_profile", (file, error.line), message);
-        }
-    }
-
-    fn check_message(&mut self, message: &RenderedContent, locale: &str) {
-        let part_path = |part: &str| self.template.find_file(locale, part).unwrap_or_else(|| part.to_owned());
-        match message {
-            RenderedContent::Sms { text, .. } if count_sms_segments(text) > 1 => {
-                let note = format!("the sample needs {} SMS segments", count_sms_segments(text));
-                self.add_finding(LintLevel::Info, "sms_parts", (&part_path(SMS), 0), note);
-            }
-            RenderedContent::Email(email) => self.check_email(email, locale),
-            _ => {}
-        }
-    }
-
-    fn check_email(&mut self, email: &EmailMessage, locale: &str) {
-        self.check_images(email.html.as_deref().unwrap_or_default(), locale);
-        if email.html.as_ref().is_some_and(|html| html.len() > GMAIL_CLIP_BYTES) {
-            let (_, html_path) = self.template.find_body(locale);
-            self.add_finding(
-                LintLevel::Info,
-                "large_mail",
-                (&html_path.unwrap_or_default(), 0),
-                "Gmail clips emails larger than 102 KiB",
-            );
-        }
-        let attached_bytes: usize = email.attachments.iter().map(decoded_len).sum();
-        if attached_bytes > LARGE_ATTACHMENTS_BYTES {
-            let message = format!("every email carries {} KiB of attachments", attached_bytes.div_ceil(1024));
-            self.add_finding(LintLevel::Info, "large_mail", (META, 0), message);
         }
     }
 

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use belfry_domain::ChannelKind;
 
-use super::{ClassPages, LintLevel, TemplateLinter};
+use super::{LintLevel, TemplateLinter};
 use crate::files::{HTML, META, MJML, TEXT};
 use crate::page::elements::referenced_files;
 use crate::template::{LINK_VARIABLES, Template};
 
 impl TemplateLinter<'_> {
-    pub(super) fn check_unsubscribe(&mut self, classes: &ClassPages) {
+    pub(super) fn check_unsubscribe(&mut self) {
+        let classes = self.classes;
         let meta = &self.template.meta;
         let Some(class) = meta.class.clone() else { return };
         let Some(page) = classes.get(&class) else {
