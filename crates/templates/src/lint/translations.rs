@@ -46,6 +46,26 @@ impl TemplateLinter<'_> {
             if has_email {
                 self.check_body_translated(&locale);
             }
+            self.check_copies(&locale);
+        }
+    }
+
+    /// Reports the parts that were copied to the folder of another language, and still have all of the original's words.
+    fn check_copies(&mut self, locale: &str) {
+        let language = |tag: &str| tag.split('-').next().unwrap_or_default().to_ascii_lowercase();
+        let template = self.template;
+        if language(locale) == language(&template.meta.locale) {
+            return;
+        }
+        let files = &template.files.files;
+        // The other bodies of a Markdown template are compiled from it.
+        let is_compiled = |part: &str| files.contains_key(MARKDOWN) && [TEXT, HTML].contains(&part);
+        for part in PARTS.iter().filter(|part| !is_compiled(part)) {
+            let path = format!("{locale}/{part}");
+            if files.get(&path).is_some_and(|text| files.get(*part) == Some(text) && has_sentence(text)) {
+                let message = format!("not translated: this file is the same as {part} in `{}`", template.meta.locale);
+                self.add_finding(LintLevel::Warning, "partly_translated", (&path, 0), message);
+            }
         }
     }
 
@@ -105,4 +125,17 @@ impl TemplateLinter<'_> {
             self.add_finding(LintLevel::Warning, "missing_text", (&format!("{body_folder}/{TEXT}"), 0), message);
         }
     }
+}
+
+/// Whether three words follow each other outside of all tags. A file with only variables or a name needs no translation.
+fn has_sentence(source: &str) -> bool {
+    let mut text = source.to_owned();
+    for (start, end) in [("{{", "}}"), ("{%", "%}"), ("{#", "#}"), ("<style", "</style>"), ("<", ">")] {
+        let mut parts = text.split(start);
+        let first = parts.next().unwrap_or_default().to_owned();
+        text = parts.fold(first, |kept, part| kept + " . " + part.split_once(end).unwrap_or_default().1);
+    }
+    let is_word =
+        |word: &&str| word.trim_matches(['"', ',', '.', '!', '?']).chars().all(char::is_alphabetic) && word.len() > 1;
+    Vec::from_iter(text.split_whitespace()).windows(3).any(|words| words.iter().all(is_word))
 }
