@@ -183,10 +183,11 @@ pub async fn publish(
         find_version(&api, (&owner, &name), Some(&record), &version).await?.ok_or_else(unknown_version)?;
     let live = find_version(&api, (&owner, &name), Some(&record), record.live_version().unwrap_or("base")).await?;
     let warnings = load_publish_warnings(&owner, &name, live.as_ref().map(|(live, _)| live), &candidate).await?;
+    let lint = lint_view(candidate.version.lint);
     if dry_run {
         attempt.leave_unanswered();
         let previous = record.live_version().map(str::to_owned);
-        return Ok(Json(PublishedTemplate { name, version, previous, warnings }));
+        return Ok(Json(PublishedTemplate { name, version, previous, warnings, lint }));
     }
     let replaced = record.publications.first().filter(|_| record.live_version() != Some(&version));
     attempt.undo_only(&api, replaced.map(|publication| publication.at).as_slice()).await?;
@@ -197,7 +198,7 @@ pub async fn publish(
             .map_err(write_problem)
     };
     let previous = audit.run(&api, &auth.key, &format!("version={version}"), publish, |_| StatusCode::OK).await?;
-    Ok(Json(PublishedTemplate { name, version, previous, warnings }))
+    Ok(Json(PublishedTemplate { name, version, previous, warnings, lint }))
 }
 
 /// Returns warnings from comparing a saved version with the template that is currently sent.

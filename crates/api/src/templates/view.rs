@@ -140,6 +140,10 @@ pub struct PublishedTemplate {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous: Option<String>,
     pub warnings: Vec<TemplateWarning>,
+    /// The version's lint findings. Absent if it has none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub lint: Vec<LintFinding>,
 }
 
 /// A change that can make requests fail that succeed with the live version.
