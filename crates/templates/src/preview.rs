@@ -17,6 +17,7 @@ use thiserror::Error;
 
 use crate::files::{HTML, PUSH, SLACK, SMS, SUBJECT, TEXT, WHATSAPP};
 use crate::inputs::{ContentSource, Destinations, FrozenDevice, RecipientLinks, RenderInputs};
+use crate::lint::ClassPages;
 use crate::people::People;
 use crate::{MAX_PUSH_BYTES, RenderError, RenderErrorKind, TemplateCatalog};
 
@@ -43,6 +44,8 @@ pub struct PreviewOptions {
     pub data: Option<Box<RawValue>>,
     /// Defaults to sample people.
     pub people: Option<People>,
+    /// Set for a class whose emails have no unsubscribe link.
+    pub omits_unsubscribe: bool,
 }
 
 impl PreviewOptions {
@@ -66,11 +69,13 @@ impl PreviewOptions {
     pub(super) fn build_inputs(&self, catalog: &TemplateCatalog, template: &TemplateRef) -> Option<RenderInputs> {
         let sample = || RawValue::from_string(catalog.sample(&template.name, Some(&template.locale))?.to_owned()).ok();
         let data = self.data.clone().or_else(sample)?;
+        let mut inputs = sample_inputs(catalog, template, data);
+        inputs.links.iter_mut().for_each(|links| links.unsubscribe &= !self.omits_unsubscribe);
         Some(RenderInputs {
             people: Some(Box::new(self.people.clone().unwrap_or_else(|| People::for_preview(None, Vec::new())))),
             locale: self.locale.clone(),
             time_zone: self.time_zone.clone(),
-            ..sample_inputs(catalog, template, data)
+            ..inputs
         })
     }
 }
@@ -191,6 +196,24 @@ pub async fn render_channels(
         messages.push((channel, catalog.render_for(requester, &inputs, channel, sample_slot(channel)).await));
     }
     Ok((template, messages))
+}
+
+/// The class in which a template that names none is previewed and tested.
+pub const DEFAULT_CLASS: &str = "transactional";
+
+/// Whether the template's email is previewed without an unsubscribe link. One that names no class and cannot do without
+/// the link is meant for a class that has it.
+#[must_use]
+pub fn omits_unsubscribe(catalog: &TemplateCatalog, name: &str, classes: &ClassPages) -> bool {
+    let Some(template) = catalog.by_name.get(name) else { return false };
+    let class = template.meta.class.as_deref();
+    let prints_link = |text: &&String| text.contains("belfry.unsubscribe_url");
+    let tests_link = |text: &String| {
+        text.split("{%").skip(1).any(|tag| tag.split("%}").next().is_some_and(|tag| tag.contains("unsubscribe_url")))
+    };
+    let needs_link = || !template.files.files.values().filter(prints_link).all(tests_link);
+    classes.get(class.unwrap_or(DEFAULT_CLASS)).is_some_and(|page| !page.offers_unsubscribe)
+        && (class.is_some() || !needs_link())
 }
 
 /// The files that a preview may write.

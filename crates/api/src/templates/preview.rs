@@ -25,7 +25,7 @@ use belfry_request::schema::Kind;
 use belfry_request::{closed_sets, rules};
 use belfry_templates::FilesByPath;
 use belfry_templates::people::People;
-use belfry_templates::preview::{PreviewOptions, render_channels};
+use belfry_templates::preview::{DEFAULT_CLASS, PreviewOptions, omits_unsubscribe, render_channels};
 use belfry_templates::stored::Draft;
 use serde_json::json;
 use serde_json::value::RawValue;
@@ -40,9 +40,6 @@ use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates, Permi
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::state::{Api, SharedApi};
-
-/// The class used for a test email if its template specifies no class, or one that is not configured.
-const DEFAULT_TEST_CLASS: &str = "transactional";
 
 request! {
     /// What to preview. Without `version` and `files`, the template as it is sent now.
@@ -156,7 +153,7 @@ pub async fn preview(
         let brand = brand.unwrap_or(BrandChoice::Stored(None));
         Some((
             Source::new(version, files, problems),
-            PreviewOptions { locale, time_zone, data, people: people.into_people() },
+            PreviewOptions { locale, time_zone, data, people: people.into_people(), omits_unsubscribe: false },
             channel,
             brand,
         ))
@@ -169,7 +166,8 @@ pub async fn preview(
     let owner = auth.caller.owner();
     let brand = brand.load(&api, &owner).await?;
     let draft = source.load(&api, &owner, &name).await?;
-    let options = with_sample_data(options, &draft, &name);
+    let omits_unsubscribe = omits_unsubscribe(&draft.catalog, &name, &(api.deps.policy)().links.pages);
+    let options = with_sample_data(PreviewOptions { omits_unsubscribe, ..options }, &draft, &name);
     let (template, messages) = render_channels(&owner.tenant, &draft.catalog, &name, &options, channel, brand)
         .await
         .map_err(|_| Problem::invalid(vec![FieldProblem::new("/data", "is required: the sample is not an object")]))?;
@@ -220,7 +218,7 @@ pub async fn send_test(
                 let time_zone = Field::read(&json, "time_zone", &preview_zone()).take(problems);
                 Some((
                     Source::new(version, files, problems),
-                    PreviewOptions { locale, time_zone, data, people: people.into_people() },
+                    PreviewOptions { locale, time_zone, data, people: people.into_people(), omits_unsubscribe: false },
                     brand,
                     to?,
                 ))
@@ -234,7 +232,7 @@ pub async fn send_test(
     let class = draft.version.class.as_deref().filter(|class| policy.classes.contains_key(*class));
     // Include the version in the metadata, so that reusing an idempotency key for another draft is a conflict.
     let fields = json!({
-        "class": class.unwrap_or(DEFAULT_TEST_CLASS), "template": name, "brand": brand, "channels": ["email"],
+        "class": class.unwrap_or(DEFAULT_CLASS), "template": name, "brand": brand, "channels": ["email"],
         "to": {"email": to, "locale": locale}, "metadata": {"test_of": draft.version.version},
     });
     let body = format!("{{\"data\":{},{}", data.as_deref().map_or("{}", RawValue::get), &fields.to_string()[1..]);

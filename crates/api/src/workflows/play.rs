@@ -16,7 +16,7 @@ use belfry_request::fields::FieldProblem;
 use belfry_request::instant::rfc3339;
 use belfry_request::object::request;
 use belfry_templates::TemplateCatalog;
-use belfry_templates::preview::render_channels;
+use belfry_templates::preview::{PreviewOptions, render_channels};
 use belfry_workflows::definitions::{category_classes, class_channels, parse_workflow, reference_problems};
 use belfry_workflows::scenario::{PlayError, PlayedMessage, PlayedRun, Report, Scenario, play_sandboxed};
 use serde::Serialize;
@@ -230,7 +230,8 @@ impl<'a> Renderer<'a> {
         if brand.is_none() && message.brand.is_some() {
             report.add_problem("a trigger's `brand` is not a stored brand".to_owned());
         }
-        let options = message.preview_options();
+        let omits_unsubscribe = !(self.api.deps.policy)().offers_unsubscribe(&message.send.class);
+        let options = PreviewOptions { omits_unsubscribe, ..message.preview_options() };
         let mut previews = Vec::new();
         for channel in self.channels(&message.send) {
             match render_channels(&self.owner.tenant, catalog, name, &options, Some(channel), brand.clone()).await {

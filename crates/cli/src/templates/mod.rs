@@ -14,7 +14,7 @@ use belfry_request::object::RequestObject as _;
 use belfry_templates::diff::{PartChange, diff};
 use belfry_templates::lint::{LintFinding, LintLevel, lint, lint_catalog};
 use belfry_templates::people::People;
-use belfry_templates::preview::{PreviewError, PreviewOptions, preview};
+use belfry_templates::preview::{PreviewError, PreviewOptions, omits_unsubscribe, preview};
 use belfry_templates::{TemplateCatalog, TemplateError};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -104,7 +104,13 @@ impl PreviewInputArgs {
     fn to_preview_options(&self, locale: Option<&String>) -> anyhow::Result<PreviewOptions> {
         let data = self.fields.as_deref().map(|data| read_json_arg("--data", data)).transpose()?;
         let people = self.people.as_deref().map(read_people).transpose()?.flatten();
-        Ok(PreviewOptions { locale: locale.cloned(), time_zone: self.time_zone.clone(), data, people })
+        Ok(PreviewOptions {
+            locale: locale.cloned(),
+            time_zone: self.time_zone.clone(),
+            data,
+            people,
+            omits_unsubscribe: false,
+        })
     }
 }
 
@@ -274,7 +280,8 @@ fn finding_to_json(finding: &LintFinding) -> serde_json::Value {
 }
 
 fn print_preview(context: &CommandContext, catalog: &TemplateCatalog, args: &PreviewArgs) -> anyhow::Result<Exit> {
-    let input = args.input.to_preview_options(args.locale.as_ref())?;
+    let omits_unsubscribe = omits_unsubscribe(catalog, &args.name, &context.load_config()?.class_pages);
+    let input = PreviewOptions { omits_unsubscribe, ..args.input.to_preview_options(args.locale.as_ref())? };
     let rendered = preview(catalog, &args.name, &input, args.out.as_deref());
     let rendered = rendered.map_err(|problem| match problem {
         PreviewError::UnknownTemplate(_) => unknown_template_error(&problem.to_string(), catalog),

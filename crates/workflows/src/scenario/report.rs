@@ -61,6 +61,7 @@ impl PlayedMessage {
             locale: self.locale.clone(),
             time_zone: self.time_zone.clone(),
             data: serde_json::value::to_raw_value(&self.data).ok(),
+            omits_unsubscribe: false,
         }
     }
 }
