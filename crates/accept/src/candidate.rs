@@ -23,6 +23,8 @@ pub struct Candidate {
     pub(crate) plan: Result<Option<Box<PlannedNotification>>, Refusal>,
     /// Passed on to the response if the notification is new.
     pub warnings: Warnings,
+    /// Counted only for a preview.
+    pub sms_segments: usize,
 }
 
 impl Candidate {
@@ -37,7 +39,15 @@ impl Candidate {
         let planned = planned
             .map(|notification| Some(Box::new(notification)))
             .map_err(|refusal| Refusal { transient: true, ..refusal });
-        Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan: planned, warnings: Warnings::default() }
+        Self {
+            id,
+            entry_point,
+            fingerprint,
+            legacy_fingerprint: None,
+            plan: planned,
+            warnings: Warnings::default(),
+            sms_segments: 0,
+        }
     }
 
     /// Builds a candidate that is refused even if it is a duplicate.
@@ -48,7 +58,15 @@ impl Candidate {
         problem: FieldProblem,
     ) -> Self {
         let plan = Err(Refusal { too_old: false, transient: false, errors: vec![problem] });
-        Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan, warnings: Warnings::default() }
+        Self {
+            id,
+            entry_point,
+            fingerprint,
+            legacy_fingerprint: None,
+            plan,
+            warnings: Warnings::default(),
+            sms_segments: 0,
+        }
     }
 
     /// Also treats a stored intent with this fingerprint as the same request.

@@ -51,6 +51,8 @@ pub struct ValidationContext<'a> {
     pub categories: &'a CategoryStore,
     /// Whether the request is part of an accepted trigger or broadcast, which outlives its category.
     pub is_accepted_work: bool,
+    /// Whether the request is only previewed, which leaves time to inspect its messages.
+    pub is_preview: bool,
     /// Overrides the class's escalation.
     pub escalation: Option<&'a Escalation>,
     /// Present if the request's data comes from a row of a table.

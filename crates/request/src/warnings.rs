@@ -49,6 +49,10 @@ warning_codes! {
     AddressOfBlockedRecipient = "address_of_blocked_recipient",
     ChannelWithoutProvider = "channel_without_provider",
     WriteIgnored = "write_ignored",
+    EmailClipped = "email_clipped",
+    TrackedUrl = "tracked_url",
+    SmsCharacter = "sms_character",
+    IdIsNotRecipient = "id_is_not_recipient",
 }
 
 /// Displayed as one member of a Structured Field List (RFC 8941): `code; message="…"`.

@@ -25,6 +25,7 @@ use crate::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries,
 use crate::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
 use crate::refusal::Refusal;
 use crate::stored_recipients::RequestContext;
+use crate::submission::warnings::inspect_messages;
 use crate::submission::{Submission, ValidationContext, find_problems, validate_request};
 use crate::unreadable;
 
@@ -70,6 +71,7 @@ pub struct RowIntent<'a> {
     pub people: Option<&'a People>,
     /// The time to which the broadcast's rate postpones the row.
     pub send_at: Option<UnixMs>,
+    pub is_preview: bool,
 }
 
 /// What a workflow's `send` step has besides its request.
@@ -255,13 +257,14 @@ impl IntakeService {
         context: RequestContext<'_>,
         node: &Node<'_>,
     ) -> Candidate {
-        let RowIntent { id, arrival, legacy_node, cells, data, people, send_at } = row;
+        let RowIntent { id, arrival, legacy_node, cells, data, people, send_at, is_preview } = row;
         let policy = (self.platform.policy)();
         let validation = ValidationContext {
             cells,
             data,
             people,
             send_at,
+            is_preview,
             ..self.validation_context(&policy, context, self.platform.clock.now())
         };
         Candidate {
@@ -284,7 +287,11 @@ impl IntakeService {
         let plan_context = PlanContext { policy, secret: &self.platform.secret, caller, now };
         let validation = ValidationContext { id: Some(id), is_accepted_work, ..validation };
         let mut warnings = Warnings::default();
+        let mut sms_segments = 0;
         let planned = validate_request(node, ignored_member, validation).await.map(|mut submission| {
+            if validation.is_preview {
+                sms_segments = inspect_messages(&mut submission);
+            }
             warnings = std::mem::take(&mut submission.warnings);
             Some(Box::new(self.plan(submission, id, arrival, request_fingerprint.clone(), plan_context)))
         });
@@ -295,6 +302,7 @@ impl IntakeService {
             legacy_fingerprint: None,
             plan: planned,
             warnings,
+            sms_segments,
         }
     }
 
@@ -345,6 +353,7 @@ impl IntakeService {
             link_sealer: &self.link_sealer,
             categories: &self.directory.categories,
             is_accepted_work: false,
+            is_preview: false,
             escalation: None,
             cells: None,
             data: None,

@@ -333,7 +333,9 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             warnings::check_sms_length(&context, &class.name, inputs, &message, &mut self.warnings);
             warnings::check_reply_to(&message, &mut self.warnings);
             message_bytes += recent_renders::estimated_bytes(&message);
-            if message_bytes <= recent_renders::MAX_NOTIFICATION_BYTES && index == self.messages.len() {
+            if (context.is_preview || message_bytes <= recent_renders::MAX_NOTIFICATION_BYTES)
+                && index == self.messages.len()
+            {
                 self.messages.push(message);
             }
         };

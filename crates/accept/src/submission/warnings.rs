@@ -1,15 +1,16 @@
 //! Warnings about a notification that is accepted, but will not arrive as its caller expects.
 
 use belfry_core::message::RenderedContent;
-use belfry_core::message::sms::count_sms_segments;
+use belfry_core::message::sms::{CostlyCharacter, count_sms_segments};
 use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_domain::{ChannelKind, ReasonCode, State};
 use belfry_request::warnings::{WarningCode, Warnings};
+use belfry_templates::email_risks::{EmailRisk, find_risks};
 use belfry_templates::inputs::{ContentSource, RenderInputs};
 
-use crate::submission::ValidationContext;
+use crate::submission::{Submission, ValidationContext};
 
 /// In either encoding, an SMS segment holds at least this many bytes of the text's UTF-8.
 const MIN_SEGMENT_BYTES: usize = 67;
@@ -37,6 +38,31 @@ pub(crate) fn check_sms_length(
         );
         warnings.add(WarningCode::SmsTooLong, message);
     }
+}
+
+/// Warns about what a previewed row would cost or risk as it is really sent, and returns its number of SMS segments.
+pub(crate) fn inspect_messages(submission: &mut Submission<'_>) -> usize {
+    let track = submission.inputs.tracking.as_ref().map(|tracking| tracking.track.clone()).unwrap_or_default();
+    let mut segments = 0;
+    for message in std::mem::take(&mut submission.messages) {
+        match message {
+            RenderedContent::Email(email) => {
+                for risk in find_risks(&email, &track) {
+                    let is_clipped = matches!(risk, EmailRisk::Clipped { .. });
+                    let code = if is_clipped { WarningCode::EmailClipped } else { WarningCode::TrackedUrl };
+                    submission.warnings.add(code, format!("For some rows, {risk}."));
+                }
+            }
+            RenderedContent::Sms { text, .. } => {
+                segments += count_sms_segments(&text);
+                if let Some(costly) = CostlyCharacter::find(&text) {
+                    submission.warnings.add(WarningCode::SmsCharacter, format!("For some rows, {costly}. Replace it."));
+                }
+            }
+            _ => {}
+        }
+    }
+    segments
 }
 
 /// Warns about template syntax in inline content.

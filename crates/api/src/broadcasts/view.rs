@@ -321,6 +321,10 @@ pub struct PreviewView {
     pub capped: u64,
     /// `sendable` rows that have their own later send time.
     pub scheduled: u64,
+    /// The SMS segments of the `sendable` rows. Absent if they have no SMS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub sms_segments: Option<u64>,
     /// `sendable` rows whose message would show a gap, because the template prints an empty cell without a fallback.
     #[serde(default)]
     pub gaps: u64,
@@ -366,6 +370,10 @@ pub struct PreviewView {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub literal_placeholders: bool,
+    /// True if the column `id` holds the ids of stored recipients, whom the rows do not name. Only on the first page.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub ids_are_recipients: bool,
     /// How each column of the audience was understood. Only on the first page.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -533,6 +541,7 @@ impl PreviewView {
             quiet: preview.quiet_hours_count,
             capped: preview.capped_count,
             scheduled: preview.scheduled_count,
+            sms_segments: Some(preview.sms_segments).filter(|count| *count > 0),
             gaps: preview.gap_count,
             gap_rows: RowProblemView::from_problems(preview.gaps),
             duration_ms,
@@ -550,6 +559,7 @@ impl PreviewView {
             problems: RowProblemView::from_problems(preview.problems),
             missing_unsubscribe: preview.lacks_unsubscribe,
             literal_placeholders: preview.has_literal_placeholders,
+            ids_are_recipients: preview.ids_are_recipients,
             missing_variables: preview.missing_variables.into_iter().collect(),
             columns: ColumnView::from_columns(preview.columns),
             next: NextPage::new(preview.next_chunk.map(|chunk| chunk.to_string())),

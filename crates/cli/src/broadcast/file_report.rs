@@ -53,12 +53,16 @@ pub fn format_columns(columns: &[ColumnView]) -> String {
     let describe_column = |column: &ColumnView, used_as: &str| {
         if column.name == used_as { used_as.to_owned() } else { format!("{} as {used_as}", column.name) }
     };
-    let field_columns = columns.iter().filter_map(|column| Some(describe_column(column, column.field.as_deref()?)));
+    let (id_columns, field_columns): (Vec<_>, Vec<_>) =
+        columns.iter().partition(|column| column.field.as_deref() == Some("id"));
+    let field_columns =
+        field_columns.into_iter().filter_map(|column| Some(describe_column(column, column.field.as_deref()?)));
     let variable_columns =
         columns.iter().filter_map(|column| Some(describe_column(column, column.variable.as_deref()?)));
     let unused_columns = columns.iter().filter(|column| column.field.is_none() && column.variable.is_none());
-    let labelled_lists: [(&str, Vec<String>); 3] = [
+    let labelled_lists: [(&str, Vec<String>); 4] = [
         ("Columns that identify the recipient", field_columns.collect()),
+        ("Column that only tells the rows apart", id_columns.iter().map(|column| column.name.clone()).collect()),
         ("Columns used as template data", variable_columns.collect()),
         ("Unused columns", unused_columns.map(|column| column.name.clone()).collect()),
     ];

@@ -68,7 +68,9 @@ pub(super) async fn run(
             return Err(CommandError::new(Exit::Failed, "the broadcast was not started: no rows would be sent").into());
         }
         if !args.yes {
-            confirm(&format!("belfry broadcast start {id}{common_flags}"))?;
+            let question =
+                if preview.ids_are_recipients { "Start without these people's preferences?" } else { "Start?" };
+            confirm(question, &format!("belfry broadcast start {id}{common_flags}"))?;
         }
         client.post_action(id, "start").await?;
     } else if broadcast.state != "aborted" {
@@ -122,12 +124,12 @@ fn has_other_file(broadcast: &BroadcastView, audience: &AudienceArgs) -> Result<
 }
 
 /// Asks whether to start, and fails unless the answer is yes.
-fn confirm(start_command: &str) -> anyhow::Result<()> {
+fn confirm(question: &str, start_command: &str) -> anyhow::Result<()> {
     if !(stdin().is_terminal() && stderr().is_terminal()) {
         let message = format!("the broadcast was not started: add --yes, or run {start_command}");
         return Err(CommandError::new(Exit::Usage, message).into());
     }
-    if ask_yes_no("Start?")? {
+    if ask_yes_no(question)? {
         return Ok(());
     }
     let message = format!("the broadcast was not started; to start it, run: {start_command}");

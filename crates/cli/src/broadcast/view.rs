@@ -71,6 +71,9 @@ pub fn add_preview_page(preview: &mut PreviewView, page: PreviewView) {
     preview.quiet += page.quiet;
     preview.capped += page.capped;
     preview.scheduled += page.scheduled;
+    if let Some(count) = page.sms_segments {
+        *preview.sms_segments.get_or_insert(0) += count;
+    }
     preview.gaps += page.gaps;
     preview.gap_rows.extend(page.gap_rows);
     preview.gap_rows.truncate(MAX_REPORTED_PROBLEMS);
@@ -87,6 +90,7 @@ pub fn add_preview_page(preview: &mut PreviewView, page: PreviewView) {
     preview.unreachable_links |= page.unreachable_links;
     preview.missing_unsubscribe |= page.missing_unsubscribe;
     preview.literal_placeholders |= page.literal_placeholders;
+    preview.ids_are_recipients |= page.ids_are_recipients;
     preview.columns.extend(page.columns);
     preview.problems.extend(page.problems);
     preview.problems.truncate(MAX_REPORTED_PROBLEMS);
@@ -101,7 +105,8 @@ pub fn preview_json(preview: &PreviewView) -> Value {
         "gaps": preview.gaps, "gap_rows": preview.gap_rows, "unreachable_links": preview.unreachable_links,
         "duration_ms": preview.duration_ms, "expiry_ms": preview.expiry_ms, "rate_limited_by": preview.rate_limited_by,
         "deadline_ms": preview.deadline_ms, "conflicting": preview.conflicting,
-        "connection_limit": preview.connection_limit,
+        "connection_limit": preview.connection_limit, "sms_segments": preview.sms_segments,
+        "ids_are_recipients": preview.ids_are_recipients,
     })
 }
 
@@ -124,6 +129,9 @@ pub fn format_preview(preview: &PreviewView) -> String {
     let mut problems_text: String = preview.problems.iter().map(format_row_problem).collect();
     if let unlisted_count @ 1.. = (preview.no_address + preview.refused).saturating_sub(preview.problems.len() as u64) {
         problems_text.push_str(&format!("  and {unlisted_count} more\n"));
+    }
+    if let Some(count) = preview.sms_segments {
+        problems_text.push_str(&format!("The texts need {}.\n", plural(count, "SMS segment", "SMS segments")));
     }
     if preview.literal_placeholders {
         problems_text

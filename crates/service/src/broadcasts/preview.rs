@@ -54,6 +54,8 @@ pub struct BroadcastPreview {
     pub capped_count: u64,
     /// Sendable rows that are scheduled for later.
     pub scheduled_count: u64,
+    /// The SMS segments of the sendable rows.
+    pub sms_segments: u64,
     /// Sendable rows whose message would show a blank cell.
     pub gap_count: u64,
     /// A sample of those rows.
@@ -74,6 +76,8 @@ pub struct BroadcastPreview {
     /// Whether a row's email would lack the unsubscribe link that its class offers.
     pub lacks_unsubscribe: bool,
     pub has_literal_placeholders: bool,
+    /// Whether the column that identifies the rows holds the ids of stored recipients, whom the rows do not name.
+    pub ids_are_recipients: bool,
     pub warnings: Warnings,
     /// How the audience's columns were understood. Only on the first page.
     pub columns: Vec<ColumnUse>,
@@ -122,7 +126,8 @@ impl BroadcastService {
     ) -> Result<Result<BroadcastPreview, BroadcastError>, StoreError> {
         let Some(audience) = broadcast.audience else { return Ok(Err(BroadcastError::NoAudience)) };
         let content = self.store.get_broadcast_content(&broadcast_owner(broadcast), broadcast.id).await?;
-        let content = BroadcastContent::of_broadcast(broadcast, &content.ok_or_else(missing_audience_error)?)?;
+        let mut content = BroadcastContent::of_broadcast(broadcast, &content.ok_or_else(missing_audience_error)?)?;
+        content.is_preview = true;
         let deadline = self.platform.clock.monotonic() + PREVIEW_TIME_BUDGET;
         let mut preview =
             BroadcastPreview { has_literal_placeholders: content.has_literal_placeholders(), ..Default::default() };
@@ -138,6 +143,7 @@ impl BroadcastService {
             let rows = decode_chunk(&self.store.get_rows(chunk_id).await?.ok_or_else(missing_audience_error)?)?;
             if let (0, Some(layout), Some(row)) = (chunk_index, &broadcast.layout, rows.first()) {
                 preview.columns = describe_columns(layout, &row.data_names(), &content);
+                self.check_id_column(broadcast, layout, &rows, &mut preview).await?;
             }
             let inputs = self.load_row_inputs(broadcast, &content, &rows).await?;
             let (prepared_rows, gaps) = inputs.prepare_with_gaps(&content, &rows).await;
@@ -193,7 +199,7 @@ impl BroadcastService {
         seen_hashes: &mut BTreeMap<NotificationId, String>,
         preview: &mut BroadcastPreview,
     ) -> Result<bool, StoreError> {
-        let (mut zones_and_send_times, mut batch) = (Vec::new(), Vec::new());
+        let (mut details, mut batch) = (Vec::new(), Vec::new());
         let stored_matches = self.compare_with_accepted(broadcast, &prepared_rows).await?;
         for (row, matches_stored) in prepared_rows.into_iter().zip(stored_matches) {
             let PreparedRow { line, zone, send_at, id, mut candidate, .. } = row;
@@ -205,10 +211,11 @@ impl BroadcastService {
                 continue;
             }
             preview.warnings.merge(std::mem::take(&mut candidate.warnings));
+            let sms_segments = candidate.sms_segments as u64;
             match candidate.into_planned() {
                 Ok(new_notification) => {
                     seen_hashes.insert(id, hash);
-                    zones_and_send_times.push((zone, send_at));
+                    details.push((zone, send_at, sms_segments));
                     batch.push(new_notification);
                 }
                 Err(refusal) => preview.add_refusal(line, refusal),
@@ -220,8 +227,8 @@ impl BroadcastService {
         self.add_row_warnings(&policy, &batch, &mut preview.warnings).await?;
         let calls = batch.iter().map(first_unsuppressed_call).collect();
         let is_capped = check_caps_full(&policy, &*self.caps, calls).await?;
-        for (new_notification, ((zone, send_at), is_capped)) in
-            batch.iter().zip(zones_and_send_times.into_iter().zip(is_capped))
+        for (new_notification, ((zone, send_at, sms_segments), is_capped)) in
+            batch.iter().zip(details.into_iter().zip(is_capped))
         {
             if new_notification.deliveries.iter().all(|delivery| delivery.state == State::Suppressed) {
                 preview.suppressed_count += 1;
@@ -236,6 +243,7 @@ impl BroadcastService {
                 );
                 preview.scheduled_count += u64::from(due_at > now);
                 preview.capped_count += u64::from(is_capped);
+                preview.sms_segments += sms_segments;
             }
         }
         Ok(batch.iter().flat_map(|planned| &planned.deliveries).any(|delivery| delivery.channel == ChannelKind::Email))

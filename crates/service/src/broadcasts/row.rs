@@ -116,6 +116,7 @@ pub struct BroadcastContent {
     pub(super) channels: Vec<String>,
     /// Whether a row is refused if its message would show a blank cell. Only a preview sets this.
     pub(super) rejects_gaps: bool,
+    pub(super) is_preview: bool,
     pub(super) expires_at: Option<UnixMs>,
 }
 
@@ -178,6 +179,7 @@ impl BroadcastContent {
             app: notification.member("app").map(|app| app.raw.to_owned()),
             has_reference: notification.member("reference").is_some(),
             rejects_gaps: false,
+            is_preview: false,
             expires_at: notification.member("expires_at").and_then(Node::text).and_then(instant::parse),
         })
     }

@@ -316,6 +316,7 @@ impl RowService {
             data: data.json.as_deref(),
             people: people.as_ref(),
             send_at: reserved_at,
+            is_preview: content.is_preview,
         });
         let mut candidate = self.intake.prepare_derived(intent, context, &node).await;
         let rejection = if let Some(reason) = row.removal_reason() {
