@@ -47,6 +47,7 @@ impl FromStr for TimeRange {
 impl TimeRange {
     pub const DAY: Self = Self { steps: 24, ..HOURS };
     pub const WEEK: Self = HOURS;
+    pub const ALL: Self = DAYS;
 
     /// Funnels are not stored by the minute.
     #[must_use]

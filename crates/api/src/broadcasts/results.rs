@@ -3,6 +3,9 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
+use belfry_admin::outcomes::TimeRange;
+use belfry_admin::outcomes::funnels::FunnelQuery;
+use belfry_core::observe::funnels::Funnel;
 use belfry_domain::BroadcastId;
 use belfry_service::broadcasts::results::BroadcastResults;
 use serde::{Deserialize, Serialize};
@@ -37,9 +40,24 @@ pub struct ResultsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub category: Option<String>,
+    /// Only on the first page, and only if more follow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub totals: Option<TotalsView>,
     #[serde(flatten)]
     #[schema(inline)]
     pub next: NextPage,
+}
+
+/// The whole broadcast, from the counters of the last 90 days. They count each channel of a notification, and lack the
+/// last seconds of a node that was killed.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = BroadcastTotals)]
+pub struct TotalsView {
+    /// A provider or the inbox took it. It may have bounced since.
+    pub sent: u64,
+    /// Confirmed by a receipt or by what the recipient did, and not bounced later.
+    pub delivered: u64,
 }
 
 /// Count a broadcast's results
@@ -71,6 +89,17 @@ pub(crate) async fn read(
     let broadcast = broadcast.ok_or_else(Problem::not_found)?;
     let BroadcastResults { sent, waiting, missed, unknown, not_wanted, group, category, next_cursor } =
         api.call_store("search", api.deps.broadcasts.results(&broadcast, after)).await?;
+    let mut totals = None;
+    if after.is_none() && next_cursor.is_some() {
+        let broadcast_group = Some(group.clone());
+        let query = FunnelQuery { range: TimeRange::ALL, workflow: None, step: None, template: None, broadcast_group };
+        let owner = auth.caller.owner();
+        let report = api.call_store("history", query.run(&api.platform.vault, &owner, api.deps.clock.now())).await?;
+        // The buckets before the broadcast belong to others that used its group.
+        let skipped_count = usize::try_from((broadcast.created_at.0 - report.from.0) / report.step_ms).unwrap_or(0);
+        let sum = |count: fn(&Funnel) -> u64| report.series.iter().skip(skipped_count).map(count).sum();
+        totals = Some(TotalsView { sent: sum(|day| day.sent), delivered: sum(|day| day.delivered) });
+    }
     let next = NextPage::new(next_cursor.map(encode_cursor));
-    Ok(Json(ResultsView { sent, waiting, missed, unknown, not_wanted, group, category, next }))
+    Ok(Json(ResultsView { sent, waiting, missed, unknown, not_wanted, group, category, totals, next }))
 }

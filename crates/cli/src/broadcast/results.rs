@@ -1,6 +1,6 @@
 //! Prints a broadcast together with what became of its messages.
 
-use belfry_api::broadcasts::results::ResultsView;
+use belfry_api::broadcasts::results::{ResultsView, TotalsView};
 use belfry_api::broadcasts::view::BroadcastView;
 use belfry_client::{Method, Pager, Request};
 use serde_json::json;
@@ -62,6 +62,7 @@ async fn count_results(
             unknown: sum.unknown + page.unknown,
             not_wanted: sum.not_wanted + page.not_wanted,
             category: sum.category.or(page.category),
+            totals: sum.totals.or(page.totals),
             ..page
         };
         progress.update(usize::try_from(total(&sum)).unwrap_or(usize::MAX), None);
@@ -71,6 +72,19 @@ async fn count_results(
 
 const fn total(results: &ResultsView) -> u64 {
     results.sent + results.waiting + results.missed + results.unknown + results.not_wanted
+}
+
+fn format_totals(broadcast: &BroadcastView, totals: &TotalsView) -> String {
+    let counts = join_with_commas([
+        Some(format!("{} sent", totals.sent)),
+        format_if_nonzero(totals.delivered, "of them confirmed as delivered"),
+        format_if_nonzero(broadcast.progress.accepted.saturating_sub(totals.sent), "not sent, or not yet"),
+    ]);
+    format!(
+        "All {} messages: {counts}\n  These are counters. They count each channel, count a bounced email as sent, and lack \
+         the last seconds of a node that was killed.\n",
+        broadcast.progress.accepted
+    )
 }
 
 fn format_results(broadcast: &BroadcastView, results: &ResultsView) -> String {
@@ -88,7 +102,9 @@ fn format_results(broadcast: &BroadcastView, results: &ResultsView) -> String {
         format_if_nonzero(uncounted, "no longer on record").filter(|_| !results.next.has_more),
     ]);
     let mut text = if results.next.has_more {
-        format!("The latest {counted} messages: {counts}\nTo count all: belfry broadcast show {} --all\n", broadcast.id)
+        let totals = results.totals.as_ref().map(|totals| format_totals(broadcast, totals)).unwrap_or_default();
+        let command = format!("belfry broadcast show {} --all", broadcast.id);
+        format!("{totals}The latest {counted} messages: {counts}\nTo count all from their records: {command}\n")
     } else {
         format!("Messages: {counts}\n")
     };
