@@ -152,6 +152,13 @@ impl ReadQueries<'_> {
     /// Checks a record against the query, columns first: they rule out most candidates without parsing the body.
     fn check_candidate(&self, query: &SearchQuery, owner_id: i64, seq: i64) -> Result<CandidateMatch> {
         let matches_filter = |filter: &Option<String>, stored: Option<String>| filter.is_none() || *filter == stored;
+        // Most of a campaign was sent, and parsing those records is most of a search for its misses.
+        if query.only_missed.is_some()
+            && query.accepted_from.is_none()
+            && self.conn.prepare_cached(sql::SENT_BY_PROVIDERS)?.exists([seq])?
+        {
+            return Ok(CandidateMatch { record: None, is_too_old: false });
+        }
         let mut statement = self.conn.prepare_cached(sql::NOTIFICATION)?;
         let row = statement
             .query_row([seq], |row| {

@@ -116,6 +116,9 @@ statements! {
     NOTIFICATION = "SELECT id, owner, class, state, reference, grp, repeats, body FROM notifications WHERE seq = ?1";
     DELIVERIES_OF_NOTIFICATION = "SELECT state, rev, fence, spent, body FROM deliveries WHERE seq BETWEEN ?1 * 4096
         AND ?1 * 4096 + 4095 ORDER BY seq";
+    SENT_BY_PROVIDERS = "SELECT 1 FROM notifications WHERE seq = ?1 AND state IN ('accepted', 'delivered')
+        AND NOT EXISTS (SELECT 1 FROM deliveries CROSS JOIN lanes ON lanes.id = lane
+            WHERE deliveries.seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095 AND lanes.name GLOB 'outbox/*')";
     DELIVERY_SEQ = "SELECT seq FROM deliveries WHERE id = ?1";
     DELIVERY = "SELECT state, rev, fence, spent, body FROM deliveries WHERE id = ?1";
     INPUTS = "SELECT i.body FROM notifications n JOIN inputs i ON i.seq = n.seq WHERE n.id = ?1";
