@@ -14,7 +14,13 @@ pub const LINK: &str = "class=\"plain\" style=\"color:{{ belfry.brand.link_color
 const BUTTON: &str = "class=\"button\" style=\"display:inline-block;margin:8px 0;padding:12px 24px;\
      border:1px solid {{ belfry.brand.link_color or '#1f4fd8' }};border-radius:8px;\
      background-color:{{ belfry.brand.color or '#1f4fd8' }};color:{{ belfry.brand.text_color or '#ffffff' }};\
-     font-weight:600;text-align:center;text-decoration:none;\"";
+     font-weight:600;text-align:center;text-decoration:none;mso-border-alt:none;\"";
+/// Outlook for Windows pads only table cells, so it gets one around a button.
+const OUTLOOK_CELL: [&str; 2] = [
+    "<!--[if mso]><table role=\"presentation\" cellpadding=\"0\" cellspacing=\"0\" border=\"0\"><tr>\
+     <td style=\"padding:12px 24px;background-color:{{ belfry.brand.color or '#1f4fd8' }};\"><![endif]-->",
+    "<!--[if mso]></td></tr></table><![endif]-->",
+];
 const RULE: &str = "<hr class=\"line\" style=\"margin:24px 0;border:0;border-top:1px solid #e4e8ee;\">\n";
 pub const LINE_BREAK: &str = "<br>\n";
 pub const PARAGRAPH_START: &str = "<p style=\"margin:0 0 16px;\">";
@@ -141,15 +147,13 @@ impl<'a> Writer<'a> {
             Tag::Strikethrough => unstyled("s"),
             Tag::Link { link_type, dest_url, title, .. } => {
                 let scheme = if link_type == LinkType::Email { "mailto:" } else { "" };
-                let attributes = match &*title {
-                    "" => LINK.to_owned(),
-                    title if title.eq_ignore_ascii_case("button") => BUTTON.to_owned(),
-                    title => format!("title=\"{}\" {LINK}", escape(title)),
+                let (attributes, [before, after]) = match &*title {
+                    "" => (LINK.to_owned(), ["", ""]),
+                    title if title.eq_ignore_ascii_case("button") => (BUTTON.to_owned(), OUTLOOK_CELL),
+                    title => (format!("title=\"{}\" {LINK}", escape(title)), ["", ""]),
                 };
-                (
-                    format!("<a href=\"{}\" {attributes}>", self.target(&format!("{scheme}{dest_url}"))?),
-                    "</a>".to_owned(),
-                )
+                let target = self.target(&format!("{scheme}{dest_url}"))?;
+                (format!("{before}<a href=\"{target}\" {attributes}>"), format!("</a>{after}"))
             }
             Tag::Image { dest_url, .. } => {
                 self.image_depth = Some(self.open.len());
