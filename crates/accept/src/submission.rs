@@ -12,6 +12,7 @@ pub(crate) mod warnings;
 use belfry_core::brand::Brand;
 use belfry_core::category::CategoryStore;
 use belfry_core::message::RenderedContent;
+use belfry_core::platform::Platform;
 use belfry_core::policy::{Policy, Route};
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
@@ -44,6 +45,7 @@ pub struct ValidationContext<'a> {
     /// `None` for a login code, and for a request that is only checked. Neither is tracked.
     pub id: Option<NotificationId>,
     pub now: UnixMs,
+    pub platform: &'a Platform,
     pub policy: &'a Policy,
     pub content_check: &'a dyn ContentCheck,
     pub request_context: RequestContext<'a>,
@@ -51,6 +53,8 @@ pub struct ValidationContext<'a> {
     pub categories: &'a CategoryStore,
     /// Whether the request is part of an accepted trigger or broadcast, which outlives its category.
     pub is_accepted_work: bool,
+    /// Whether an earlier release accepted that trigger or broadcast, which then renders as it did there.
+    pub keeps_previous_rules: bool,
     /// Whether the request is only previewed, which leaves time to inspect its messages.
     pub is_preview: bool,
     /// Overrides the class's escalation.
@@ -81,6 +85,11 @@ impl<'a> ValidationContext<'a> {
         Self { content_check: self.request_context.templates.content_check(name, self.content_check), ..self }
     }
 
+    async fn render_rules(&self) -> RenderRules {
+        let is_current = !self.keeps_previous_rules && self.platform.permits_current_render_rules().await;
+        if is_current { RenderRules::CURRENT } else { RenderRules::PREVIOUS }
+    }
+
     fn is_digest_class(&self, class: &Class) -> bool {
         self.policy.admission_rules(&class.name).digest.is_some()
     }
@@ -96,7 +105,7 @@ impl<'a> ValidationContext<'a> {
         if let Some(inline) = source.inline_content_mut() {
             inline.whatsapp.take_if(|_| slots.iter().all(|slot| slot.channel != ChannelKind::WhatsApp));
             if inline.html.is_some() && inline.text.is_none() {
-                inline.rules = RenderRules::CURRENT;
+                inline.rules = RenderRules::PREVIOUS;
             }
         }
         let ParsedRecipient { mut to, locale, time_zone } = recipient;

@@ -27,4 +27,9 @@ impl Platform {
     pub async fn format_permits(&self, feature: &'static str) -> bool {
         self.format.permits(feature, &*self.clock).await
     }
+
+    /// Whether what is accepted now may be rendered by this release's rules, which the previous one does not know.
+    pub async fn permits_current_render_rules(&self) -> bool {
+        self.format_permits("printing exponents as decimals, and refusing an undefined zone").await
+    }
 }

@@ -14,6 +14,7 @@ pub mod diff;
 pub mod email_risks;
 pub mod error;
 mod execution;
+mod exponents;
 pub mod expression;
 pub mod files;
 mod folder;

@@ -31,7 +31,7 @@ use crate::stored_attachments::InputAttachment;
 use crate::template::{Template, filename_template_name, header_template_name};
 use crate::text_filters::TextLength;
 use crate::value::{NumberMode, from_json};
-use crate::{attachments, brand, language, people, slack, text, whatsapp};
+use crate::{attachments, brand, exponents, language, people, slack, text, whatsapp};
 
 /// Template variable reserved for values that Belfry supplies, such as `belfry.locale`.
 const BUILTIN_VARIABLE: &str = "belfry";
@@ -71,6 +71,7 @@ pub fn render_content(
                 return Err(missing_part_error(&format!("the template has no content for {channel}"))
                     .in_file(&template_ref.name));
             }
+            let values = if *rules >= RenderRules::V6 { exponents::expand(data.get()) } else { data.get().into() };
             render_with_fallbacks(|missing_actor| {
                 let locale = &template_ref.locale;
                 let mut texts = AttributeTexts::default();
@@ -78,7 +79,7 @@ pub fn render_content(
                 let attributes = template.rewrites(*rules).attributes.then(|| Arc::new(texts));
                 let settings = RenderSettings { inputs, locale, rules: *rules, attributes, current_file };
                 let renderer =
-                    TemplateRenderer::new(template, settings, builtins, data.get(), cells.as_deref(), number_check)?;
+                    TemplateRenderer::new(template, settings, builtins, &values, cells.as_deref(), number_check)?;
                 renderer.render_message(inputs, channel, data)
             })
         }

@@ -72,6 +72,7 @@ pub struct RowIntent<'a> {
     /// The time to which the broadcast's rate postpones the row.
     pub send_at: Option<UnixMs>,
     pub is_preview: bool,
+    pub keeps_previous_rules: bool,
 }
 
 /// What a workflow's `send` step has besides its request.
@@ -81,6 +82,7 @@ pub struct StepIntent<'a> {
     pub waiter: Option<Waiter>,
     pub actors: &'a People,
     pub traceparent: Option<&'a str>,
+    pub keeps_previous_rules: bool,
 }
 
 impl IntakeService {
@@ -169,10 +171,16 @@ impl IntakeService {
         context: RequestContext<'_>,
         node: &Node<'_>,
     ) -> Candidate {
-        let StepIntent { id, mut origin, waiter, actors, traceparent } = step;
+        let StepIntent { id, mut origin, waiter, actors, traceparent, keeps_previous_rules } = step;
         let via = EntryPoint::Workflow;
         let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
-        let mut candidate = self.prepare_with_people(id, actors, context, &arrival, node).await;
+        let policy = (self.platform.policy)();
+        let validation = ValidationContext {
+            people: Some(actors),
+            keeps_previous_rules,
+            ..self.validation_context(&policy, context, self.platform.clock.now())
+        };
+        let mut candidate = self.validate_and_plan((id, via), validation, &arrival, node, None).await;
         if let Ok(Some(planned)) = &mut candidate.plan {
             if planned.deliveries.iter().all(|delivery| delivery.channel != ChannelKind::Inbox) {
                 origin.sources = None;
@@ -257,7 +265,8 @@ impl IntakeService {
         context: RequestContext<'_>,
         node: &Node<'_>,
     ) -> Candidate {
-        let RowIntent { id, arrival, legacy_node, cells, data, people, send_at, is_preview } = row;
+        let RowIntent { id, arrival, legacy_node, cells, data, people, send_at, is_preview, keeps_previous_rules } =
+            row;
         let policy = (self.platform.policy)();
         let validation = ValidationContext {
             cells,
@@ -265,6 +274,7 @@ impl IntakeService {
             people,
             send_at,
             is_preview,
+            keeps_previous_rules,
             ..self.validation_context(&policy, context, self.platform.clock.now())
         };
         Candidate {
@@ -347,12 +357,14 @@ impl IntakeService {
         ValidationContext {
             id: None,
             now,
+            platform: &self.platform,
             policy,
             content_check: &*self.content_check,
             request_context: context,
             link_sealer: &self.link_sealer,
             categories: &self.directory.categories,
             is_accepted_work: false,
+            keeps_previous_rules: false,
             is_preview: false,
             escalation: None,
             cells: None,

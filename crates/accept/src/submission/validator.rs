@@ -130,7 +130,10 @@ async fn validate_once<'a>(
     let (send_at, expires_at) = send_window::read_send_window(request, (context.now, time_zone.as_deref()), problems);
     let metadata = request.metadata.take(problems);
     let is_too_old = validator.check_too_old(class);
-    if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
+    if let (Some(class), Some(mut source), true) = (class, source, validator.problems.is_empty()) {
+        if source.template_ref().is_some() {
+            source.set_template_rules(context.render_rules().await);
+        }
         let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
         context.add_links(class, category.as_deref(), &mut inputs, &slots);
         let hashes = validator.render_messages(class, &inputs, &slots, is_digest_class, hashing).await;

@@ -33,6 +33,7 @@ use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, NotificationId, 
 use belfry_request::caller::Caller;
 use belfry_request::warnings::Warnings;
 use belfry_sandbox::{Purpose, Requester};
+use belfry_templates::RenderRules;
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 use belfry_templates::people::People;
@@ -520,6 +521,12 @@ fn digest_inputs(newest: &DigestItem, items: &[DigestItem]) -> Option<(RenderInp
     let delivery = newest.delivery();
     let mut merged_inputs: RenderInputs = serde_json::from_str(&newest.inputs_json).ok()?;
     let ContentSource::Template { template, rules, .. } = merged_inputs.source else { return None };
+    // An item was checked only against its own rules.
+    let rules_of = |item: &DigestItem| match RenderInputs::from_stored(&item.inputs_json).ok()?.source {
+        ContentSource::Template { rules, .. } => Some(rules.max(RenderRules::PREVIOUS)),
+        ContentSource::Inline(_) => None,
+    };
+    let rules = items.iter().filter_map(rules_of).fold(rules, Ord::min);
     let frozen_items: Vec<FrozenItem<'_>> = items.iter().filter_map(|item| extract_item(&item.inputs_json)).collect();
     let item_jsons: Vec<&str> = frozen_items.iter().map(|item| item.json).collect();
     let data = RawValue::from_string(build_digest_data(&item_jsons)).ok()?;

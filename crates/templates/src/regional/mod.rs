@@ -124,6 +124,9 @@ fn format_moment(
     format: fn(&LocalizedMoment<'_>) -> Result<String, &'static str>,
 ) -> Result<String, Error> {
     let region = charge_and_get_region(state)?;
+    if region.rules >= RenderRules::V6 && kwargs.has("zone") {
+        ensure_defined(state, &kwargs.peek::<Value>("zone")?)?;
+    }
     let zone: Option<&str> = kwargs.get("zone")?;
     kwargs.assert_all_used()?;
     let zone = zone.or(region.time_zone.as_deref());

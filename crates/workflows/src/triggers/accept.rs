@@ -322,6 +322,7 @@ impl Triggers {
             copies,
             categories,
             guests: BTreeMap::new(),
+            has_rules_v6: self.people.platform.permits_current_render_rules().await,
             named_runs: request.audience.named_runs(arrival.id, &workflow),
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();

@@ -217,6 +217,9 @@ pub(crate) struct TriggerContent {
     /// By id. Needs store format 0.8.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub guests: BTreeMap<String, Guest>,
+    /// Whether its messages are rendered by the rules of release 0.8. Needs that store format.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_rules_v6: bool,
 }
 
 impl JsonRecord for TriggerContent {}
