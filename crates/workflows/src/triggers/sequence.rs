@@ -143,16 +143,16 @@ impl Cancellations {
     }
 
     /// Returns those of a cancel key's triggers that the cancellation stops: all but the ones with a higher sequence.
-    /// Those that it stops by their sequence lose their unsent messages even with `keep_messages`, because they would
-    /// have sent nothing had the cancellation arrived first.
+    /// With a sequence, they lose their unsent messages even with `keep_messages`, because it says that they are outdated.
     pub(super) async fn apply_order(&self, request: &CancelRequest, triggers: Vec<Key>) -> Result<Vec<Key>> {
         let Some(mark) = request.sequence.map(SequenceMark::of_cancellation) else { return Ok(triggers) };
         let mut stopped = Vec::new();
         for Tracked { key, value: state, .. } in self.records.get_all::<TriggerState>(triggers).await? {
-            match state.sequence() {
-                Some(sequence) if !mark.supersedes(sequence) => continue,
-                Some(_) if !state.cancels_messages => self.cancel_with_messages(TriggerId(key)).await?,
-                _ => {}
+            if state.sequence().is_some_and(|sequence| !mark.supersedes(sequence)) {
+                continue;
+            }
+            if !state.cancels_messages {
+                self.cancel_with_messages(TriggerId(key)).await?;
             }
             stopped.push(key);
         }
