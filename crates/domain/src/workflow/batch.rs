@@ -4,11 +4,42 @@
 //! steps after the batch step. After a crash the caller uses the stored decisions, because `drop_if` may have a
 //! different result by then.
 
+use std::collections::BTreeMap;
+
 use super::evaluator::{Evaluator, evaluate};
 use super::run::{Cause, Parent, RunEnd, RunError, RunState, RunStatus, StepOutcome};
-use super::steps::{BatchStep, StepKind, Workflow};
+use super::steps::{BatchStep, SendStep, StepKind, Workflow};
 use crate::key::{BatchId, RunId};
+use crate::notification::Collapse;
 use crate::time::UnixMs;
+
+impl Workflow {
+    /// Returns the first `send` after a batch step that has a `version`, which orders the batch's items.
+    #[must_use]
+    pub fn send_that_orders(&self, batch_step: u8) -> Option<&SendStep> {
+        let arms = &self.step(batch_step)?.arms;
+        let follows = |index: u8| index > batch_step && self.step(index).is_some_and(|step| !step.arms.excludes(arms));
+        self.sends().find_map(|(index, send)| (follows(index) && send.version.is_some()).then_some(send))
+    }
+}
+
+/// Puts the items with one collapse key in the order of their versions. Versions of different keys cannot be compared,
+/// so each key keeps the places that its items have by arrival.
+#[must_use]
+pub fn order_by_version<T>(items: Vec<(T, Option<Collapse>)>) -> Vec<T> {
+    let mut keys = Vec::with_capacity(items.len());
+    let mut by_key: BTreeMap<Option<String>, Vec<(Option<i64>, T)>> = BTreeMap::new();
+    for (item, collapse) in items {
+        let (key, version) = collapse.map(|collapse| (collapse.key, collapse.version)).unzip();
+        by_key.entry(key.clone()).or_default().push((version.flatten(), item));
+        keys.push(key);
+    }
+    for group in by_key.values_mut() {
+        group.sort_by_key(|(version, _)| *version);
+        group.reverse();
+    }
+    keys.iter().filter_map(|key| Some(by_key.get_mut(key)?.pop()?.1)).collect()
+}
 
 /// The decision for one item of a closing batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -28,7 +28,7 @@ pub use advance::{
     ActionResult, FetchCall, JoinBatch, LateJoin, NextAction, ReserveThrottle, RunFacts, SendNotification, next_action,
     plan_throttle_reservation,
 };
-pub use batch::{ItemDecision, decide_item};
+pub use batch::{ItemDecision, decide_item, order_by_version};
 pub use branch::{Arm, ArmPath, FlatStep};
 pub use definition::{
     ArmDefinition, BatchDefinition, Definition, DelayDefinition, DelayFields, FetchDefinition, SendDefinition,

@@ -75,8 +75,7 @@ impl Batches {
             self.put_closing_batch(&mut change, &mut record, &kept, &undecided);
             return Ok(change);
         }
-        // Runs join in any order: after delays, after a redrive, or on different nodes.
-        kept.sort_by_key(|item| item.trigger.state.created_at);
+        let kept = self.conditions.order_items(batch.step, kept).boxed().await?;
         if let Some(mut continuation) = self.continuation_of(batch, &kept) {
             if self.needs_split(batch, continuation.clone()).await? {
                 self.plan_split(&mut change, record, kept);

@@ -101,8 +101,8 @@ impl Batches {
         } else {
             change.delete(record, |_| Index::default());
         }
-        for (id, mut sent) in groups {
-            sent.sort_by_key(|item| item.trigger.state.created_at);
+        for (id, sent) in groups {
+            let sent = self.conditions.order_items(batch.step, sent).await?;
             if !self.has_closed(id).await?
                 && let Some(mut continuation) = self.continuation_of(&Batch { id, ..batch.clone() }, &sent)
             {

@@ -10,7 +10,9 @@ use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::records::{Records, Result};
 use belfry_domain::UnixMs;
 use belfry_domain::notification::Collapse;
-use belfry_domain::workflow::{Evaluator, NextAction, RunFacts, RunState, SendStep, StepData, Workflow, next_action};
+use belfry_domain::workflow::{
+    Evaluator, NextAction, RunFacts, RunState, SendStep, StepData, Workflow, next_action, order_by_version,
+};
 use belfry_sandbox::{JobError, Purpose, Requester, Sandbox};
 use belfry_templates::conditions::{RunEvaluator, RunVariables, evaluate_in_sandbox};
 use futures::future::try_join_all;
@@ -90,8 +92,28 @@ impl Conditions {
         decision.map_err(|error| StoreError::Unavailable(format!("an expression {error}").into()))
     }
 
+    /// Orders the items of a closing batch by their arrival, and then by the `version` of the message that follows. Each
+    /// item is evaluated as a batch of its own.
+    pub(crate) async fn order_items(&self, batch_step: u8, mut items: Vec<ActiveRun>) -> Result<Vec<ActiveRun>> {
+        // Runs join in any order: after delays, after a redrive, or on different nodes.
+        items.sort_by_key(|item| item.trigger.state.created_at);
+        let [first, _, ..] = items.as_slice() else { return Ok(items) };
+        let Some(send) = first.trigger.workflow.send_that_orders(batch_step) else { return Ok(items) };
+        let render = |evaluator: &dyn Evaluator| send.render_collapse(evaluator).ok().flatten();
+        let mut collapses = Vec::with_capacity(items.len());
+        for items in items.chunks(MAX_CONCURRENT_RENDERS) {
+            let mut evaluations = Vec::with_capacity(items.len());
+            for item in items {
+                let trigger = &item.trigger;
+                evaluations.push(self.evaluate_with(item, &trigger.content, std::slice::from_ref(trigger), &render));
+            }
+            collapses.extend(try_join_all(evaluations).await?);
+        }
+        Ok(order_by_version(items.into_iter().zip(collapses).collect()))
+    }
+
     /// Raises the version of a batch's message, which is that of its last item, to the highest among the items that have
-    /// its collapse key. Each item is evaluated as a batch of its own.
+    /// its collapse key. They differ if another step's version has ordered the items, or an earlier release closed them.
     pub(super) async fn use_highest_version(
         &self,
         run: &ActiveRun,

@@ -10,7 +10,7 @@ use belfry_core::crypto::actors::FrozenActor;
 use belfry_domain::workflow::{
     ActionResult, BatchId, DataError, Evaluator, ItemDecision, JoinBatch, NextAction, RunEnd, RunFacts, RunId,
     RunState, SendFact, SendNotification, SendProgress, Step, StepData, StepKind, TriggerId, Workflow, check_trigger,
-    decide_item, next_action,
+    decide_item, next_action, order_by_version,
 };
 use belfry_domain::{Key, UnixMs};
 use belfry_request::instant::rfc3339;
@@ -476,6 +476,14 @@ impl<'a> Player<'a> {
             included_indexes.extend((decision == ItemDecision::Keep).then_some(self.runs[run_index].origins[0]));
         }
         included_indexes.sort_by_key(|run_index| self.runs[*run_index].state.started_at);
+        if let Some(send) = self.workflow.send_that_orders(step) {
+            let mut items = Vec::new();
+            for index in included_indexes {
+                let collapse = self.with_facts(index, |facts| send.render_collapse(facts.evaluator).ok().flatten());
+                items.push((index, collapse.await?));
+            }
+            included_indexes = order_by_version(items);
+        }
         let Some(last_item) = included_indexes.last().map(|run_index| &self.runs[*run_index]) else { return Ok(()) };
         let continuation = Run {
             id: RunId::from_batch(id),
