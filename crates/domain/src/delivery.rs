@@ -351,15 +351,19 @@ impl Delivery {
         matches!(self.state, State::Failed | State::Parked { .. } | State::Expired)
     }
 
-    /// Whether the delivery has waited for its `send_at`, quiet hours or a cap, and has not been attempted.
+    /// Whether the delivery has waited for its `send_at`, quiet hours or a cap.
     #[must_use]
-    pub fn has_waited_unattempted(&self, notification: &Notification) -> bool {
+    pub fn has_waited(&self, notification: &Notification) -> bool {
         let is_wait = |event: &TimelineEvent| {
             matches!(event, TimelineEvent::Deferred { reason: DeferReason::QuietHours | DeferReason::Cap, .. })
         };
-        let has_waited = notification.send_at > Some(notification.created_at)
-            || self.timeline.entries.iter().any(|entry| is_wait(&entry.event));
-        has_waited && self.attempts == 0 && !self.may_have_arrived()
+        notification.send_at > Some(notification.created_at)
+            || self.timeline.entries.iter().any(|entry| is_wait(&entry.event))
+    }
+
+    #[must_use]
+    pub fn has_waited_unattempted(&self, notification: &Notification) -> bool {
+        self.has_waited(notification) && self.attempts == 0 && !self.may_have_arrived()
     }
 
     /// Whether a call of the current send may have taken effect, making the next call a possible duplicate.

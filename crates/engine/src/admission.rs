@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use belfry_core::policy::consent::Consent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Claim, Owner};
 use belfry_domain::admission::{AdmissionContext, AdmissionVerdict, check_admission, max_expiry};
@@ -72,7 +71,7 @@ async fn find_refusal(
     consents: &BatchConsent,
 ) -> Result<Option<DeliveryEvent>, StoreError> {
     let AdmissionInput { delivery, notification, .. } = candidate;
-    let verdict = check_consent(engine, candidate, class, consents.get(delivery.id).map_err(Clone::clone)?);
+    let verdict = check_consent(engine, candidate, class, consents).map_err(Clone::clone)?;
     let is_address_suppressed = matches!(&verdict, AdmissionVerdict::Suppress(reason)
         if SuppressionKind::ALL.iter().any(|kind| kind.reason_code() == reason.code));
     match verdict {
@@ -106,19 +105,19 @@ async fn find_refusal(
 }
 
 /// The part of [`decide`] that reads nothing from the store.
-pub(super) fn check_consent(
+pub(super) fn check_consent<'c>(
     engine: &EngineState,
     AdmissionInput { delivery, notification, inputs, newest_version, .. }: AdmissionInput<'_>,
     class: &Class,
-    consent: &Consent,
-) -> AdmissionVerdict {
+    consents: &'c BatchConsent,
+) -> Result<AdmissionVerdict, &'c StoreError> {
+    let consent = consents.get(delivery.id)?;
     let policy = engine.policy();
     let rules = policy.admission_rules(&delivery.class);
     let subject = CallSubject::from_delivery(delivery, notification, class);
     // Most messages have no quiet hours, so avoid parsing the inputs unless needed.
-    let has_own_hours = |workspace| consent.preferences.level(workspace).is_some_and(|own| own.quiet_hours.is_some());
-    let has_quiet_hours = rules.quiet_hours.is_some() || has_own_hours(None) || has_own_hours(subject.brand);
-    let time_zone = inputs.filter(|_| has_quiet_hours).and_then(|inputs| engine.deps.renderer.time_zone(inputs));
+    let has_quiet_hours = rules.quiet_hours.is_some() || consent.has_quiet_hours(subject.brand);
+    let time_zone = if has_quiet_hours { consents.time_zone(engine, delivery.id, inputs) } else { None };
     let pauses = engine.current_pauses();
     let context = AdmissionContext {
         subject,
@@ -133,7 +132,7 @@ pub(super) fn check_consent(
         pauses: pauses.rules(),
     };
     let versions = (collapse::own_version(notification), newest_version);
-    check_admission(delivery, versions, &context, engine.deps.clock.now())
+    Ok(check_admission(delivery, versions, &context, engine.deps.clock.now()))
 }
 
 /// Whether the delivery is for a stored device, and its recipient has none left on that platform.

@@ -14,6 +14,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 
 use crate::admission::AdmissionInput;
+use crate::zones::{self, ZoneQuery};
 use crate::{EngineState, removals};
 
 static DEFAULT_CONSENT: LazyLock<Consent> = LazyLock::new(Consent::default);
@@ -23,11 +24,18 @@ static DEFAULT_CONSENT: LazyLock<Consent> = LazyLock::new(Consent::default);
 pub(super) struct BatchConsent {
     consents: BTreeMap<DeliveryId, Result<Consent, StoreError>>,
     removals: BTreeMap<DeliveryId, Result<Removals, StoreError>>,
+    /// The time zones that recipients have got since their messages were accepted.
+    new_zones: BTreeMap<DeliveryId, String>,
 }
 
 impl BatchConsent {
     pub(super) fn get(&self, delivery: DeliveryId) -> Result<&Consent, &StoreError> {
         self.consents.get(&delivery).map_or(Ok(&DEFAULT_CONSENT), Result::as_ref)
+    }
+
+    /// Returns the name of the zone in which the delivery's quiet hours apply.
+    pub(super) fn time_zone(&self, engine: &EngineState, delivery: DeliveryId, inputs: Option<&str>) -> Option<String> {
+        self.new_zones.get(&delivery).cloned().or_else(|| engine.deps.renderer.time_zone(inputs?))
     }
 
     /// Returns the removals of the delivery's recipient, if there are any and they can affect it.
@@ -55,10 +63,12 @@ pub(super) fn load<'a>(
     let policy = engine.policy();
     let holders = engine.deps.holders.as_ref().filter(|_| claimed == Claimed::AfterWaiting).cloned();
     let mut removal_keys = Vec::new();
+    let mut zone_queries = Vec::new();
     let queries = candidates.filter_map(|candidate| {
         let AdmissionInput { delivery, notification, inputs, .. } = candidate;
         if claimed == Claimed::AfterWaiting {
             removal_keys.extend(removals::key_for(engine, &policy, candidate).map(|key| (delivery.id, key)));
+            zone_queries.extend(ZoneQuery::new(&policy, candidate));
         }
         let is_required = policy.classes.get(&delivery.class).is_some_and(|class| class.required);
         let inputs = inputs.unwrap_or_default();
@@ -76,6 +86,7 @@ pub(super) fn load<'a>(
     let defaults = deps.defaults.clone();
     let secret = deps.secret.clone();
     let vault = deps.vault.clone();
+    let recipients = deps.recipients.clone();
     let lookup = async move {
         let mut consents = BTreeMap::new();
         let mut last_error = None;
@@ -98,10 +109,11 @@ pub(super) fn load<'a>(
                 }
             }
         }
+        let new_zones = zones::load_new(&*recipients, zone_queries, &mut consents).await;
         if let Some(error) = last_error {
             telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
         }
-        Arc::new(BatchConsent { consents, removals })
+        Arc::new(BatchConsent { consents, removals, new_zones })
     };
     lookup.boxed().shared()
 }

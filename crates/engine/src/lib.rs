@@ -47,6 +47,7 @@ mod tokens;
 mod unanswered_offers;
 mod unclaimed;
 mod unknown_outcomes;
+mod zones;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -66,6 +66,14 @@ pub struct Consent {
 }
 
 impl Consent {
+    /// Whether the recipient has set quiet hours, in general or in this workspace.
+    #[must_use]
+    pub fn has_quiet_hours(&self, brand: Option<&str>) -> bool {
+        [None, brand]
+            .into_iter()
+            .any(|level| self.preferences.level(level).is_some_and(|own| own.quiet_hours.is_some()))
+    }
+
     /// Returns the reason if a block, a suppression or a preference stops the message at the time `at`.
     #[must_use]
     pub fn block_reason(&self, subject: CallSubject<'_>, rules: &AdmissionRules, at: UnixMs) -> Option<Reason> {

@@ -54,6 +54,19 @@ pub struct Profile {
     pub sequences: BTreeMap<String, i64>,
 }
 
+impl Profile {
+    /// In [`Self::written_at`], the last replacement of the whole profile.
+    pub const ALL_FIELDS: &str = "*";
+
+    /// Returns the time zone if it was written after `at`.
+    #[must_use]
+    pub fn time_zone_since(self, at: UnixMs) -> Option<String> {
+        let written_at =
+            ["time_zone", Self::ALL_FIELDS].into_iter().filter_map(|field| self.written_at.get(field)).max();
+        self.time_zone.filter(|_| written_at > Some(&at))
+    }
+}
+
 /// A compare-and-swap of one profile. An absent profile equals the default one.
 #[derive(Clone, Debug)]
 pub struct ProfileSwap {

@@ -13,8 +13,7 @@ use belfry_request::object::{RequestObject as _, members_with_nulls};
 use belfry_request::recipient::ProfileRequest;
 use serde::{Deserialize, Serialize};
 
-/// In [`Profile::written_at`], the last replacement of the whole profile.
-pub(super) const ALL_FIELDS: &str = "*";
+pub(super) const ALL_FIELDS: &str = Profile::ALL_FIELDS;
 /// In [`Profile::written_at`], the last removal of an attribute. Removed attributes keep no entries of their own.
 /// In [`Profile::sequences`], the last removal of all attributes, or of one that no longer has an entry.
 const ATTRIBUTES: &str = "attributes";

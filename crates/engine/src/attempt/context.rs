@@ -104,14 +104,8 @@ impl<'a> Attempt<'a> {
     }
 
     pub fn is_admitted(&self, delivery: &Delivery, consents: &BatchConsent) -> bool {
-        let check = |consent| admission::check_consent(self.engine, self.candidate(delivery), self.class, consent);
-        consents.get(delivery.id).map(check) == Ok(AdmissionVerdict::Call)
-    }
-
-    /// Returns the name of the recipient's time zone.
-    pub fn time_zone(&self) -> Option<String> {
-        let inputs = self.claim.inputs.as_deref()?;
-        self.engine.deps.renderer.time_zone(inputs)
+        admission::check_consent(self.engine, self.candidate(delivery), self.class, consents)
+            == Ok(AdmissionVerdict::Call)
     }
 }
 

@@ -143,8 +143,9 @@ impl Prepared<'_> {
 
     /// Creates the [`SendGate`] for the delivery's call.
     pub fn send_gate(&self, delivery: &Delivery, read_at: MonotonicTime) -> Arc<SendGate> {
-        let &Attempt { engine, lease, .. } = self.attempt;
+        let &Attempt { engine, claim, lease, .. } = self.attempt;
         let policy = engine.policy();
+        let time_zone = || self.admitted.consents.time_zone(engine, delivery.id, claim.inputs.as_deref());
         let quiet_hours = policy.admission_rules(&delivery.class).quiet_hours.clone();
         // Take the snapshot before checking it, so that a list loaded in between counts as a change.
         let checked_pauses = engine.current_pauses();
@@ -154,7 +155,7 @@ impl Prepared<'_> {
             lease: lease.clone(),
             clock: engine.deps.clock.clone(),
             expires_at: delivery.expires_at,
-            quiet_hours: quiet_hours.map(|hours| (hours, self.attempt.time_zone())),
+            quiet_hours: quiet_hours.map(|hours| (hours, time_zone())),
             pauses: engine.deps.pauses.clone(),
             checked_pauses: if is_paused { Arc::default() } else { checked_pauses },
         })
