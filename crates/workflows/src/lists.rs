@@ -61,6 +61,17 @@ pub(crate) struct List {
     is_in_one_partition: bool,
 }
 
+/// Selects one of the lists of [`List::waiting_triggers`].
+#[derive(Clone, Copy)]
+pub(crate) enum Waiting<'a> {
+    /// Those for topics or for several recipients.
+    Everyone,
+    /// Those of `Everyone` that are in this list of a cancel key.
+    CancelKey(List),
+    /// Those for this recipient alone.
+    Person(&'a str),
+}
+
 impl List {
     pub const fn across_partitions(key: Key) -> Self {
         Self { key, is_in_one_partition: false }
@@ -117,7 +128,16 @@ impl List {
         Self::across_partitions(owner.document_key("cancel key", &[workflow, cancel_key]))
     }
 
-    /// The triggers that have yet to create some of their runs.
+    /// The triggers with `start_at` that have yet to create some of their runs.
+    pub fn waiting_triggers(owner: &Owner, scope: Waiting<'_>) -> Self {
+        Self::across_partitions(match scope {
+            Waiting::Everyone => owner.document_key("waiting triggers", &[]),
+            Waiting::CancelKey(list) => owner.document_key("waiting triggers with key", &[&list.key.to_string()]),
+            Waiting::Person(id) => owner.document_key("waiting triggers of person", &[id]),
+        })
+    }
+
+    /// The other triggers that have yet to create some of their runs.
     pub fn unfinished_fan_outs(owner: &Owner) -> Self {
         Self::across_partitions(owner.document_key("unfinished fan-outs", &[]))
     }

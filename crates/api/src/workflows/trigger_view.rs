@@ -22,6 +22,10 @@ pub struct TriggerReceiptView {
     pub version: String,
     #[schema(format = DateTime)]
     pub created_at: String,
+    /// The request's `start_at`, unless it had passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub start_at: Option<String>,
     /// With `partial`: the first 20 problems of the inline profiles that were left out, by JSON pointer.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
@@ -49,8 +53,12 @@ pub struct TriggerView {
     pub version: String,
     #[schema(format = DateTime)]
     pub created_at: String,
-    /// `fanning_out` while runs are being created, `running` while a run can still send, `failed` while only a redrive
-    /// can, `done`, or `cancelled`.
+    /// The request's `start_at`, unless it had passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub start_at: Option<String>,
+    /// `scheduled` until `start_at`, `fanning_out` while runs are being created, `running` while a run can still send,
+    /// `failed` while only a redrive can, `done`, or `cancelled`.
     pub state: String,
     /// Public name of the API key, event source or schedule that triggered the workflow.
     pub requested_by: String,
@@ -170,12 +178,14 @@ pub struct WorkflowCancellation {
 
 impl From<TriggerReceipt> for TriggerReceiptView {
     fn from(receipt: TriggerReceipt) -> Self {
-        let TriggerReceipt { id, workflow, version, created_at, invalid_profiles, sequence, is_superseded } = receipt;
+        let TriggerReceipt { id, workflow, version, created_at, start_at, invalid_profiles, sequence, is_superseded } =
+            receipt;
         Self {
             id: id.to_string(),
             workflow,
             version: version.to_string(),
             created_at: rfc3339(created_at),
+            start_at: start_at.map(rfc3339),
             invalid_profiles,
             sequence,
             superseded: is_superseded,
@@ -185,7 +195,7 @@ impl From<TriggerReceipt> for TriggerReceiptView {
 
 impl From<TriggerStatus> for TriggerView {
     fn from(status: TriggerStatus) -> Self {
-        let TriggerReceiptView { id, workflow, version, created_at, invalid_profiles, sequence, superseded } =
+        let TriggerReceiptView { id, workflow, version, created_at, start_at, invalid_profiles, sequence, superseded } =
             status.receipt.into();
         let SkippedRecipients { excluded, muted, other_region, invalid, empty_topics, .. } = status.skipped;
         Self {
@@ -193,6 +203,7 @@ impl From<TriggerStatus> for TriggerView {
             workflow,
             version,
             created_at,
+            start_at,
             invalid_profiles,
             sequence,
             superseded,

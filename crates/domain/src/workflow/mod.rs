@@ -41,7 +41,7 @@ pub use ids::recipient_partition;
 pub use run::{Cause, Parent, RunEnd, RunError, RunState, RunStatus, SendFact, SendProgress, StepOutcome, StepRecord};
 pub use step_data::{ReceivedEvent, StepData};
 pub use steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow};
-pub use timing::{Delay, Window, Windows};
+pub use timing::{Delay, MAX_TIME_AHEAD, Window, Windows};
 pub use trigger_check::{DataError, PossibleSend, check_trigger};
 pub use url::UrlTemplate;
 pub use validation::{

@@ -19,8 +19,8 @@ use crate::time::UnixMs;
 use crate::zone::Zone;
 
 pub(super) const DAY: Duration = Duration::from_secs(24 * 3_600);
-/// How far ahead a delay or a wait can end if its time comes from the data.
-const MAX_TIME_AHEAD: Duration = Duration::from_secs(3 * 366 * 24 * 3_600);
+/// How far ahead a trigger can start, and a delay or a wait can end if its time comes from the data.
+pub const MAX_TIME_AHEAD: Duration = Duration::from_secs(3 * 366 * 24 * 3_600);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Debug, PartialEq, Eq)]

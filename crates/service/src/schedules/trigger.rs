@@ -47,7 +47,9 @@ impl ScheduledTrigger {
         let pointer = if is_topic { "/notification" } else { "/trigger" };
         let body = if is_topic { request.notification } else { request.trigger };
         let body = Node::from(problems.check(pointer, body.ok_or("is required"))?);
-        for member in FORBIDDEN_NOTIFICATION_MEMBERS.iter().filter(|member| body.member(member).is_some()) {
+        for member in
+            FORBIDDEN_NOTIFICATION_MEMBERS.iter().chain(&["start_at"]).filter(|member| body.member(member).is_some())
+        {
             problems.add(
                 format!("{pointer}/{member}"),
                 "is not allowed in a schedule, which sets each run's timing and identity",

@@ -7,7 +7,7 @@ use belfry_core::ports::retention::RetentionStore;
 use belfry_core::records::{Change, Record, Result, Tracked, contention_error};
 use belfry_domain::workflow::TriggerId;
 
-use crate::lists::{List, MAX_PAGE_SIZE, list_keys};
+use crate::lists::{List, MAX_PAGE_SIZE, Waiting, list_keys};
 use crate::runs::erasure::Erasure;
 use crate::runs::record::Run;
 use crate::step_data::StoredStepData;
@@ -31,7 +31,11 @@ impl Erasure {
     }
 
     pub(crate) async fn replay(&self, person: &ErasedPerson, retention: &dyn RetentionStore) -> Result<()> {
-        self.each_page(List::unfinished_fan_outs(&person.owner), |page| self.replay_on_fan_outs(person, page)).await?;
+        // The triggers that wait for this person alone are among their own, below.
+        for list in [List::unfinished_fan_outs(&person.owner), List::waiting_triggers(&person.owner, Waiting::Everyone)]
+        {
+            self.each_page(list, |page| self.replay_on_fan_outs(person, page)).await?;
+        }
         let triggers = List::across_partitions(person.triggers);
         self.each_page(triggers, |page| self.replay_on_triggers(person, page, retention)).await?;
         let runs = List::across_partitions(person.runs);

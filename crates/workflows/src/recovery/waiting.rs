@@ -14,9 +14,8 @@ pub(crate) async fn leave_out_restored_work(records: &Records, work: &mut Leased
     let Some(hold) = work.hold.filter(|hold| hold.stops_all_older_work) else { return Ok(()) };
     let must_wait = |work: Work| work.verdict(Some(hold), records) == Verdict::Wait;
     work.runs.retain(|run| !run.value.as_work().is_some_and(must_wait));
-    work.triggers.retain(|trigger| {
-        !matches!(trigger.value.phase, Phase::FanOut(_)) || !must_wait(Work::immediate(trigger.value.created_at))
-    });
+    work.triggers
+        .retain(|trigger| !matches!(trigger.value.phase, Phase::FanOut(_)) || !must_wait(trigger.value.fan_out_work()));
     for batch in std::mem::take(&mut work.batches) {
         let first_runs = records.get_all::<Run>(batch.value.first_item().into_iter().collect()).await?;
         let started_at = first_runs.first().map_or(UnixMs(0), |run| run.value.state.started_at);

@@ -96,7 +96,7 @@ impl Conditions {
     /// item is evaluated as a batch of its own.
     pub(crate) async fn order_items(&self, batch_step: u8, mut items: Vec<ActiveRun>) -> Result<Vec<ActiveRun>> {
         // Runs join in any order: after delays, after a redrive, or on different nodes.
-        items.sort_by_key(|item| item.trigger.state.created_at);
+        items.sort_by_key(|item| item.trigger.state.started_at());
         let [first, _, ..] = items.as_slice() else { return Ok(items) };
         let Some(send) = first.trigger.workflow.send_that_orders(batch_step) else { return Ok(items) };
         let render = |evaluator: &dyn Evaluator| send.render_collapse(evaluator).ok().flatten();
@@ -169,7 +169,7 @@ impl Conditions {
                 has_several_items: run.items.len() > 1,
                 step_data: run.step_data.as_deref().unwrap_or(&no_data),
                 read_at: run.read_at,
-                triggered_at: run.trigger.state.created_at,
+                triggered_at: run.trigger.state.started_at(),
                 downtime_ended_at,
                 evaluator,
             })

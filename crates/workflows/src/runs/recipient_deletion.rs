@@ -56,7 +56,8 @@ impl WorkflowService {
             let Some(record) = record.filter(|record| matches!(record.value.phase, Phase::FanOut(_))) else {
                 return Ok(());
             };
-            if !may_run_steps || record.value.is_bulk || turn == MAX_FAN_OUT_TURNS {
+            let must_wait = !may_run_steps || record.value.awaits_start(self.worker.clock.now());
+            if must_wait || record.value.is_bulk || turn == MAX_FAN_OUT_TURNS {
                 // Written later, they would bring the recipient back.
                 self.cancellations.people.write_pending_profiles(record).await?;
                 break;

@@ -234,7 +234,8 @@ impl StepRunner {
         let SendNotification { step, id, send: SendStep { class, .. }, collapse, expires_at, due_since } = send;
         let policy = (self.progress.policy)();
         let is_sensitive = policy.is_sensitive(class);
-        let deadline = due_since.and_then(|since| {
+        let start_at = run.trigger.state.start_at.filter(|_| run.items.is_empty());
+        let deadline = due_since.or(start_at).and_then(|since| {
             let class = policy.classes.get(class).filter(|class| class.is_at_most_once() || is_sensitive)?;
             let since = allow_for_extended_wait(&run.trigger.workflow, run.state(), since);
             Some(redriven_at.map_or(since, |at| at.max(since)).plus(class.expiry))

@@ -18,6 +18,7 @@ use super::record::{ActiveRun, Run, count_open_runs};
 use crate::WorkflowService;
 use crate::lists::{Cursor, List, MAX_PAGE_SIZE, Page, list_keys};
 use crate::triggers::cancellation::{MarkCancelledResult, Scope, too_many_recipients};
+use crate::triggers::later_start::fan_out_lists;
 use crate::triggers::record::{Phase, Trigger, TriggerState};
 use crate::triggers::{CancelCounts, TOPIC_NOTIFICATION_WORKFLOW};
 
@@ -236,7 +237,8 @@ impl WorkflowService {
         Ok(matching)
     }
 
-    /// Returns the triggers whose unfinished fan-out names the recipient or, with `includes_topics`, has a topic.
+    /// Returns the triggers whose unfinished fan-out names the recipient or, with `includes_topics`, has begun to read a
+    /// topic. One that has yet to start reaches only those who subscribe then.
     pub(super) async fn find_fan_outs(
         &self,
         owner: &Owner,
@@ -244,25 +246,30 @@ impl WorkflowService {
         includes_topics: bool,
     ) -> Result<BTreeSet<TriggerId>> {
         let records = &self.worker.records;
+        let now = self.worker.clock.now();
+        let may_reach = |state: &TriggerState| {
+            let Phase::FanOut(audience) = &state.phase else { return false };
+            audience.recipients.iter().any(|id| id == recipient)
+                || audience.profiles.iter().any(|write| write.id == recipient)
+                || includes_topics && !audience.topics.is_empty() && !state.awaits_start(now)
+        };
         let mut ids = BTreeSet::new();
-        let mut after = None;
-        loop {
-            let page = list_keys(records, List::unfinished_fan_outs(owner), after, MAX_PAGE_SIZE).await?;
-            for trigger in records.get_all::<TriggerState>(page.items).await? {
-                if let Phase::FanOut(audience) = &trigger.value.phase
-                    && (audience.recipients.iter().any(|id| id == recipient)
-                        || audience.profiles.iter().any(|write| write.id == recipient)
-                        || includes_topics && !audience.topics.is_empty())
-                {
-                    ids.insert(TriggerId(trigger.key));
+        for list in fan_out_lists(owner, recipient, None) {
+            let mut after = None;
+            loop {
+                let page = list_keys(records, list, after, MAX_PAGE_SIZE).await?;
+                let triggers = records.get_all::<TriggerState>(page.items).await?;
+                ids.extend(
+                    triggers.iter().filter(|trigger| may_reach(&trigger.value)).map(|trigger| TriggerId(trigger.key)),
+                );
+                after = page.next_cursor;
+                if after.is_none() {
+                    break;
                 }
+                store_deadline::renew();
             }
-            after = page.next_cursor;
-            if after.is_none() {
-                return Ok(ids);
-            }
-            store_deadline::renew();
         }
+        Ok(ids)
     }
 
     /// Returns the open runs in one page of the recipient's runs.

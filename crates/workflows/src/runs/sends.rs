@@ -66,7 +66,7 @@ impl PendingSend {
 
 /// Returns a batch's items as templates and conditions see them.
 pub(crate) fn items_json(items: &[Arc<Trigger>]) -> String {
-    let items: Vec<String> = items.iter().map(|item| item_json(&item.content, item.state.created_at)).collect();
+    let items: Vec<String> = items.iter().map(|item| item_json(&item.content, item.state.started_at())).collect();
     format!("[{}]", items.join(","))
 }
 

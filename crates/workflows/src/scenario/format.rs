@@ -107,6 +107,7 @@ pub(super) struct Trigger {
     #[serde(default)]
     pub replace: bool,
     pub sequence: Option<i64>,
+    pub start_at: Option<String>,
     // A scenario can repeat a real request. These fields decide nothing in it, apart from which triggers share a batch.
     reference: Option<String>,
     group: Option<String>,
@@ -311,6 +312,6 @@ fn parse_at(text: Option<&str>, start: UnixMs) -> Result<UnixMs, &'static str> {
         .ok_or("`at`: expected a duration since `start`, such as \"10m\", or a later time such as 2026-01-05T09:10:00Z")
 }
 
-fn parse_instant(text: &str) -> Option<UnixMs> {
+pub(super) fn parse_instant(text: &str) -> Option<UnixMs> {
     text.parse::<Timestamp>().ok().map(|timestamp| UnixMs(timestamp.as_millisecond()))
 }

@@ -20,7 +20,9 @@ use belfry_templates::people::People;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 
-use super::format::{Event, FetchResult, MessageSelector, Named, Recipient, Scenario, Subscription, Trigger};
+use super::format::{
+    Event, FetchResult, MessageSelector, Named, Recipient, Scenario, Subscription, Trigger, parse_instant,
+};
 use super::report::{PlayedMessage, PlayedRun, Report};
 use crate::triggers::sequence::SequenceMark;
 use crate::warnings::timing_warnings;
@@ -264,9 +266,11 @@ impl<'a> Player<'a> {
         if self.runs.len() + audience.len() > self.max_runs {
             return Err(format!("a scenario can start at most {} runs", self.max_runs));
         }
+        let start_at = trigger.start_at.as_deref().map_or(Some(self.now), parse_instant);
+        let start_at = start_at.ok_or("`start_at`: expected a time such as 2026-01-05T09:10:00Z")?.max(self.now);
         let trigger_id = TriggerId::from_idempotency_key("", "", "", &key);
         for recipient in audience {
-            let (id, state) = (RunId::new(trigger_id, recipient), RunState::new(self.now));
+            let (id, state) = (RunId::new(trigger_id, recipient), RunState::new(start_at));
             self.start(Run {
                 id,
                 recipient: recipient.clone(),
@@ -306,7 +310,7 @@ impl<'a> Player<'a> {
     }
 
     fn start(&mut self, run: Run<'a>) {
-        self.timers.insert((self.now, Timer::Advance(self.runs.len())));
+        self.timers.insert((self.now.max(run.state.started_at), Timer::Advance(self.runs.len())));
         self.runs.push(run);
     }
 
@@ -324,6 +328,10 @@ impl<'a> Player<'a> {
 
     async fn advance(&mut self, run_index: usize) -> Result<(), JobError> {
         let workflow = self.workflow;
+        // An event before the trigger's `start_at` has woken it.
+        if self.now < self.runs[run_index].state.started_at {
+            return Ok(());
+        }
         loop {
             let decide = |facts: &RunFacts<'_>| {
                 let mut state = self.runs[run_index].state.clone();

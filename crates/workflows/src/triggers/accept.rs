@@ -34,7 +34,6 @@ use belfry_service::workflows::TriggerTarget;
 use belfry_templates::conditions::RunVariables;
 
 use super::attachments::TriggerAttachments;
-use super::audience::Audience;
 use super::cancellation::Cancellations;
 use super::fan_out::FanOuts;
 use super::lost_triggers::continue_lost_trigger;
@@ -68,6 +67,7 @@ pub struct TriggerReceipt {
     pub workflow: String,
     pub version: Key,
     pub created_at: UnixMs,
+    pub start_at: Option<UnixMs>,
     pub invalid_profiles: BTreeMap<String, String>,
     pub sequence: Option<i64>,
     /// Whether a higher sequence had arrived first, so that the trigger sends nothing.
@@ -187,6 +187,7 @@ impl Triggers {
             workflow: state.workflow.clone(),
             version,
             created_at: state.created_at,
+            start_at: state.start_at,
             invalid_profiles: state.skipped.invalid_profiles.clone(),
             sequence: state.sequence(),
             is_superseded: false,
@@ -287,6 +288,9 @@ impl Triggers {
         if let Err(problem) = self.check_request_limits(caller, &workflow, &request) {
             return Ok(Err(TriggerOutcome::Refused(vec![problem])));
         }
+        if let Some(problem) = self.check_start(&mut request).await? {
+            return Ok(Err(TriggerOutcome::Refused(vec![problem])));
+        }
         let attachments = request.attachments.take().map(|json| self.attachments.new_attachments(json, &workflow));
         let attachments = match attachments.transpose() {
             Ok(attachments) => attachments,
@@ -331,8 +335,7 @@ impl Triggers {
         let has_inline_profiles = request.people.iter().any(|(_, person)| !person.patch.is_empty());
         let mut problems = self.people.plan_people(&owner, &mut request, &mut content, &used, written_at).await?;
         if problems.is_empty() {
-            problems =
-                self.check_steps(caller, &workflow, (&content, &request.audience), &templates, &mut warnings).await;
+            problems = self.check_steps(caller, &workflow, (&content, &request), &templates, &mut warnings).await;
             explain_nameless_actor(&mut problems, &content, &used);
         }
         if !problems.is_empty() {
@@ -403,11 +406,11 @@ impl Triggers {
         &self,
         caller: &Caller,
         workflow: &Workflow,
-        (content, audience): (&TriggerContent, &Audience),
+        (content, request): (&TriggerContent, &TriggerRequest),
         templates: &LoadedTemplates,
         warnings: &mut Warnings,
     ) -> Vec<FieldProblem> {
-        let now = self.clock.now();
+        let now = request.start_at.unwrap_or_else(|| self.clock.now());
         let variables = RunVariables {
             data: &content.data,
             recipient: None,
@@ -434,7 +437,7 @@ impl Triggers {
                 }];
             }
         };
-        self.warn_if_rate_limit_is_too_low(&caller.owner(), (workflow, &sends), content, audience, warnings).await;
+        self.warn_if_rate_limit_is_too_low(&caller.owner(), (workflow, &sends), content, request, warnings).await;
         let (recipients, brands): (_, LoadedBrands) =
             (StoredRecipients::default(), content.brand.clone().into_iter().collect());
         let context = RequestContext { caller, recipients: &recipients, brands: &brands, templates };
@@ -472,11 +475,12 @@ impl Triggers {
             .chain(cancel_list)
             .chain([List::triggers_of_workflow(&owner, &workflow.name)])
             .chain(List::resettable_triggers(&owner));
-        TriggerState {
+        let mut state = TriggerState {
             tenant: caller.tenant.clone(),
             environment: caller.environment.clone(),
             workflow: workflow.name.clone(),
             created_at: now,
+            start_at: None,
             window: window.unwrap_or(policy.record_retention),
             shorter_windows: classes.iter().map(|class| (class.name.clone(), class.dedup_window.as_secs())).collect(),
             lists: lists.map(|list| list.key).chain(content.address_lists()).collect(),
@@ -492,7 +496,11 @@ impl Triggers {
             cancels_messages: !keeps_messages(workflow, request.replaces),
             replacement: None,
             replaced_in: None,
+        };
+        if let Some(at) = request.start_at {
+            state.start_later(at, cancel_list);
         }
+        state
     }
 }
 

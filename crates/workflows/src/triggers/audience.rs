@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_directory::recipients::profiles::ProfileWrite;
+use belfry_domain::Key;
 use belfry_domain::workflow::{RunId, Step, TriggerId, Workflow};
 use belfry_request::fields::FieldProblem;
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,9 @@ pub(crate) struct Audience {
     /// The changes of inline people that are not known to be stored. No run starts before they are.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub profiles: Vec<ProfileWrite>,
+    /// With `start_at`: the lists that the trigger is in until the fan-out has finished.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting_lists: Vec<Key>,
 }
 
 impl Audience {

@@ -81,6 +81,7 @@ impl FanOuts {
             && content.only_recipient.is_some()
             && content.attachments.is_none()
             && state.replacement.is_none()
+            && state.start_at.is_none()
             && !state.has_pending_profiles()
             && self.records.store.can_lease_at_creation()
             // The trigger may repeat one that was cancelled, and that the store has lost since.

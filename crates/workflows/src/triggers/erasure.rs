@@ -1,11 +1,13 @@
 //! Erases a person from triggers, and deletes the data of triggers that reached nobody else.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Change, Index, Records, Result, Tracked};
+use belfry_core::store_deadline;
 use belfry_domain::Key;
 use belfry_domain::notification::is_guest;
 use belfry_domain::workflow::{MAX_STEPS, RunId, TriggerId};
@@ -13,6 +15,7 @@ use belfry_service::workflows::ERASED_ACTOR;
 
 use super::attachments::TriggerAttachments;
 use super::labels::Labels;
+use super::later_start::fan_out_lists;
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, content_key};
 use crate::lists::{List, MAX_PAGE_SIZE, first_page_to_erase, list_keys};
 use crate::runs::erasure::plan_tombstone_if_absent;
@@ -20,6 +23,9 @@ use crate::runs::record::Run;
 
 /// More runs than one person has for a trigger: their own, and two for each batch step.
 const SAMPLED_RUN_COUNT: u16 = 2 * MAX_STEPS as u16;
+
+/// A trigger that starts later than this has read no audience before an erasure is done, whatever the clocks say.
+const START_MARGIN: Duration = Duration::from_secs(3_600);
 
 /// Returns the entry of `cancelled_runs` that says that somebody was erased during the fan-out. It names no run. Unlike
 /// a new field, it is kept when an earlier release writes the trigger.
@@ -52,17 +58,21 @@ impl TriggerErasure {
     /// Removes a person from the audiences of unfinished fan-outs, and returns whether the removal is complete. Their
     /// run also gets a tombstone, in case a worker has already read the page that creates it.
     pub(crate) async fn erase_from_fan_outs(&self, owner: &Owner, person: &str) -> Result<bool> {
-        let mut after = None;
-        loop {
-            let page = list_keys(&self.records, List::unfinished_fan_outs(owner), after, MAX_PAGE_SIZE).await?;
-            if !self.erase_from_audiences(self.records.get_all(page.items).await?, person).await? {
-                return Ok(false);
-            }
-            after = page.next_cursor;
-            if after.is_none() {
-                return Ok(true);
+        for list in fan_out_lists(owner, person, None) {
+            let mut after = None;
+            loop {
+                let page = list_keys(&self.records, list, after, MAX_PAGE_SIZE).await?;
+                if !self.erase_from_audiences(self.records.get_all(page.items).await?, person).await? {
+                    return Ok(false);
+                }
+                after = page.next_cursor;
+                if after.is_none() {
+                    break;
+                }
+                store_deadline::renew();
             }
         }
+        Ok(true)
     }
 
     pub(crate) async fn erase_from_audiences(&self, records: Vec<Tracked<TriggerState>>, person: &str) -> Result<bool> {
@@ -81,7 +91,9 @@ impl TriggerErasure {
             if was_listed && !self.erase_guest(id, person).await? {
                 return Ok(false);
             }
-            tombstones.push(plan_tombstone_if_absent(&self.records, RunId::new(id, person), record.value.window));
+            if !record.value.awaits_start(self.clock.now().plus(START_MARGIN)) {
+                tombstones.push(plan_tombstone_if_absent(&self.records, RunId::new(id, person), record.value.window));
+            }
             if record.value.cancelled_runs.insert(erasure_mark(id)) || was_listed {
                 let mut change = Change::default();
                 self.trigger_records.put_trigger(&mut change, &mut record);

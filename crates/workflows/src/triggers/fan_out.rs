@@ -23,7 +23,7 @@ use super::erasure::TriggerErasure;
 use super::people::TriggerPeople;
 use super::record::{Phase, Trigger, TriggerContent, TriggerRecords, TriggerState, content_key};
 use crate::WORK_LEASE;
-use crate::recovery::verdict::{Hold, Verdict, Work, repeated_loss};
+use crate::recovery::verdict::{Hold, Verdict, repeated_loss};
 use crate::runs::record::{ActiveRun, Run, RunRecords};
 use crate::runs::runner::StepRunner;
 
@@ -62,8 +62,7 @@ impl FanOuts {
     /// Creates and starts the runs of up to `limit` more recipients, and returns the lanes of the new deliveries. Store
     /// errors are reported, and the work is repeated when its lease expires.
     pub(crate) async fn fan_out(&self, mut record: Tracked<TriggerState>, limit: u16, hold: Option<Hold>) -> Vec<Lane> {
-        record.value.was_restored |=
-            Work::immediate(record.value.created_at).verdict(hold, &self.records) == Verdict::Fail;
+        record.value.was_restored |= record.value.fan_out_work().verdict(hold, &self.records) == Verdict::Fail;
         let mut remaining_fan_out = Some(FanOut { record, trigger: None, remaining_count: limit, next_page: None });
         let (mut started_pages, mut lanes) = (FuturesUnordered::new(), Vec::<Vec<Lane>>::new());
         while let Some(fan_out) = remaining_fan_out.take() {
@@ -103,6 +102,10 @@ impl FanOuts {
             return Ok((Vec::new(), None));
         }
         let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.clock.now());
+        if record.value.awaits_start(now) {
+            // Another node's clock is ahead. The write ends the lease.
+            return self.trigger_records.save_trigger(record).await.map(|_| (Vec::new(), None));
+        }
         let Phase::FanOut(audience) = &record.value.phase else { return Ok((Vec::new(), None)) };
         let page_size = remaining_count.min(MAX_SMALL_AUDIENCE);
         let Some(trigger) = self.trigger_of_fan_out(&record, trigger).await? else { return Ok((Vec::new(), None)) };

@@ -15,6 +15,7 @@ pub(crate) mod fan_out;
 mod guests;
 mod key_limits;
 pub(crate) mod labels;
+pub(crate) mod later_start;
 pub(crate) mod lost_triggers;
 pub(crate) mod people;
 mod rate_check;

@@ -10,8 +10,8 @@ use belfry_request::instant;
 use belfry_request::warnings::{WarningCode, Warnings};
 
 use super::accept::Triggers;
-use super::audience::Audience;
 use super::record::{Program, TriggerContent};
+use super::request::TriggerRequest;
 use crate::warnings::possible_channels;
 
 /// The most messages that a channel's providers allow before the messages expire.
@@ -26,7 +26,7 @@ impl Triggers {
         owner: &Owner,
         (workflow, sends): (&Workflow, &[PossibleSend<'_>]),
         content: &TriggerContent,
-        audience: &Audience,
+        TriggerRequest { audience, start_at, .. }: &TriggerRequest,
         warnings: &mut Warnings,
     ) {
         let policy = (self.policy)();
@@ -36,7 +36,7 @@ impl Triggers {
         let is_for_everyone = |send: &&PossibleSend<'_>| {
             workflow.step(send.step).is_some_and(|step| step.condition.is_none() && step.arms.0.is_empty())
         };
-        let now = self.clock.now();
+        let now = start_at.unwrap_or_else(|| self.clock.now());
         let capacities =
             sends.iter().filter(is_for_everyone).filter_map(|send| capacity(&policy, owner, content, send, now));
         let Some(Capacity { channel, max_calls }) = capacities.min_by_key(|capacity| capacity.max_calls) else {

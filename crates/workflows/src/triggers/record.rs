@@ -55,6 +55,9 @@ pub(crate) struct TriggerState {
     pub environment: String,
     pub workflow: String,
     pub created_at: UnixMs,
+    /// Later than `created_at`. Needs store format 0.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_at: Option<UnixMs>,
     /// The longest deduplication window of the workflow's classes.
     #[serde(with = "duration_ms")]
     pub window: Duration,
@@ -117,14 +120,18 @@ impl TriggerState {
     }
 
     pub fn index(&self) -> Index {
-        let fan_out_list = matches!(self.phase, Phase::FanOut(_)).then(|| List::unfinished_fan_outs(&self.owner()).key);
+        let fan_out_lists = match &self.phase {
+            Phase::FanOut(audience) if self.start_at.is_some() => audience.waiting_lists.clone(),
+            Phase::FanOut(_) => vec![List::unfinished_fan_outs(&self.owner()).key],
+            _ => Vec::new(),
+        };
         Index {
             lists: self
                 .lists
                 .iter()
                 .copied()
                 .filter(|list| Some(*list) != self.replaced_in)
-                .chain(fan_out_list)
+                .chain(fan_out_lists)
                 .map(|list| newest_first(list, self.created_at))
                 .collect(),
             ..Index::default()
@@ -341,6 +348,7 @@ impl TriggerRecords {
 
     /// Adds a write of a trigger's state to `change`.
     pub(crate) fn put_trigger(&self, change: &mut Change, record: &mut Tracked<TriggerState>) {
+        record.value.postpone_until_start();
         let due = self.due(&record.value);
         self.records.put(change, record, Some(due), TriggerState::index);
     }

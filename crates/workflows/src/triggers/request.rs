@@ -10,6 +10,7 @@ use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_directory::recipients::guests::id_recipient_or_guest;
 use belfry_directory::recipients::patch::ProfilePatch;
 use belfry_directory::recipients::request::{InlineRecipient, id_or_recipient};
+use belfry_domain::UnixMs;
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::{MAX_DEPTH, Node};
 use belfry_request::object::{Field, RequestObject as _, members, request, require_object};
@@ -45,6 +46,9 @@ request! {
         /// event's time. A trigger that arrives after a higher one, or after a cancellation with the same or a higher
         /// one, is `superseded`: it sends nothing and changes no profile.
         sequence: Field<i64> = integer(),
+        /// When the runs start, at most three years ahead. The topics are read then. Until then, the trigger can be
+        /// replaced and cancelled. A time that has passed means now.
+        start_at: Option<UnixMs> = timestamp(),
         /// The `reference` of the trigger's notifications. A batch keeps it if all of its items have the same.
         reference: Option<String> = label(),
         /// The `group` of the trigger's notifications. A batch keeps it if all of its items have the same.
@@ -116,8 +120,6 @@ request! {
     }
 }
 
-impl NewTrigger {}
-
 named_schema!(NewTopicNotification = topic_notification_schema);
 
 fn topic_notification_schema(components: &mut Components) -> Object {
@@ -159,6 +161,7 @@ pub(super) struct TriggerRequest {
     pub cancel_key: Option<String>,
     pub replaces: bool,
     pub sequence: Option<i64>,
+    pub start_at: Option<UnixMs>,
     pub labels: Labels,
     pub cc: Vec<CopyAddress>,
     pub bcc: Vec<CopyAddress>,
@@ -168,7 +171,8 @@ pub(super) struct TriggerRequest {
 impl TriggerRequest {
     pub fn parse(node: &Node<'_>, secret: &Secret, tenant: &str) -> Result<Self, Vec<FieldProblem>> {
         NewTrigger::parse_with(node, |fields, problems| {
-            let NewTrigger { base: mut trigger, mut sequence, reference, group, scope, metadata, cc, bcc } = fields;
+            let NewTrigger { base: mut trigger, mut sequence, start_at, reference, group, scope, metadata, cc, bcc } =
+                fields;
             let replaces = trigger.replace == Some(true);
             if replaces && !trigger.cancel_key.is_present() {
                 problems.add("/replace", "needs `cancel_key`, which names the triggers to replace");
@@ -180,8 +184,16 @@ impl TriggerRequest {
             let labels = Labels { reference, group, scope, metadata };
             let cancel_key = trigger.cancel_key.take(problems);
             let to = trigger.to.take(problems);
-            let mut request =
-                Self { cancel_key, replaces, sequence, labels, cc, bcc, ..Self::without_audience(trigger, problems) };
+            let mut request = Self {
+                cancel_key,
+                replaces,
+                sequence,
+                start_at,
+                labels,
+                cc,
+                bcc,
+                ..Self::without_audience(trigger, problems)
+            };
             request.set_audience(to?, |person| person.identify_guest(secret, tenant), problems);
             Some(request)
         })
@@ -248,6 +260,7 @@ impl TriggerRequest {
             cancel_key: None,
             replaces: false,
             sequence: None,
+            start_at: None,
             labels: Labels::default(),
             cc: Vec::new(),
             bcc: Vec::new(),

@@ -17,7 +17,7 @@ use crate::runs::record::{NO_ADDRESS_COUNTER, OPEN_BATCH_RUNS_COUNTER, count_ope
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TriggerStatus {
     pub receipt: TriggerReceipt,
-    /// `cancelled`, `fanning_out`, `running`, `failed` while only a redrive can still send, or `done`.
+    /// `cancelled`, `scheduled`, `fanning_out`, `running`, `failed` while only a redrive can still send, or `done`.
     pub state_name: &'static str,
     /// Public id of the API key that made the request.
     pub requested_by: String,
@@ -44,6 +44,7 @@ impl Trigger {
             workflow: self.state.workflow.clone(),
             version: self.workflow.version,
             created_at: self.state.created_at,
+            start_at: self.state.start_at,
             invalid_profiles: self.state.skipped.invalid_profiles.clone(),
             sequence: self.state.sequence(),
             is_superseded: self.state.replacement.is_some_and(|replacement| replacement.is_superseded),
@@ -64,6 +65,7 @@ impl Triggers {
         let failed_count = counters.get("failed").and_then(|count| u64::try_from(*count).ok());
         let state_name = match (&state.phase, count_open_runs(&counters)) {
             _ if state.cancelled_at.is_some() => "cancelled",
+            _ if state.awaits_start(self.clock.now()) => "scheduled",
             (Phase::FanOut(_), _) => "fanning_out",
             (_, 0) => "done",
             (_, open_count) if Some(open_count) == failed_count => "failed",

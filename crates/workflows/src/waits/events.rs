@@ -38,6 +38,7 @@ use crate::recovery::verdict::repeated_loss;
 use crate::runs::record::Run;
 use crate::step_data::{StoredStepData, keep_event_for_repeat, read_step_data};
 use crate::triggers::cancellation::{CancelCounts, Cancellations};
+use crate::triggers::later_start::fan_out_lists;
 use crate::triggers::record::{Phase, Trigger, TriggerRecords, TriggerState};
 use crate::triggers::request::read_data;
 
@@ -330,16 +331,18 @@ impl Waits {
         request: &EventRequest<'_>,
         recipient: &str,
     ) -> Result<BTreeSet<TriggerId>> {
-        // In this order, because a fan-out finishes only once its runs exist.
-        let mut triggers = self
-            .find_triggers(List::unfinished_fan_outs(owner), request, |record: Tracked<TriggerState>| {
-                let Phase::FanOut(audience) = &record.value.phase else { return None };
-                // Subscriptions can change until the fan-out reads them, so any topic counts.
-                let may_reach = (!audience.topics.is_empty() || audience.recipients.iter().any(|id| id == recipient))
-                    && !audience.excluded.contains(recipient);
-                (may_reach && request.selects(&record.value)).then_some((TriggerId(record.key), Position::At(0)))
-            })
-            .await?;
+        let trigger_if_pending = |record: Tracked<TriggerState>| {
+            let Phase::FanOut(audience) = &record.value.phase else { return None };
+            // Subscriptions can change until the fan-out reads them, so any topic counts.
+            let may_reach = (!audience.topics.is_empty() || audience.recipients.iter().any(|id| id == recipient))
+                && !audience.excluded.contains(recipient);
+            (may_reach && request.selects(&record.value)).then_some((TriggerId(record.key), Position::At(0)))
+        };
+        let cancel_key = request.target(owner).cancel_key_list.map(List::across_partitions);
+        let searches = fan_out_lists(owner, recipient, cancel_key)
+            .map(|list| self.find_triggers(list, request, trigger_if_pending));
+        // These come first, because a fan-out finishes only once its runs exist.
+        let mut triggers = BTreeSet::from_iter(try_join_all(searches).await?.into_iter().flatten());
         let recently = self.clock.now().minus(RECENT_MERGE);
         let trigger_if_open = |Tracked { key, value: run, .. }: Tracked<Run>| {
             // The successor of a run that has only just been merged may be missing from the list.
