@@ -172,6 +172,8 @@ class NewTrigger(TypedDict, total=False):
     replace: bool | None
     #: With `replace`: the highest number for this cancel key wins, in whatever order the requests arrive.
     sequence: int | None
+    #: When the runs start and the topics are read.
+    start_at: datetime | str | None
     reference: str | None
     group: str | None
     scope: str | None

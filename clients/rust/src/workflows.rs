@@ -85,6 +85,11 @@ impl Trigger {
         self.with_field("sequence", sequence.into())
     }
 
+    /// Starts the runs at this time, and reads the topics then. Until then, the trigger can be replaced and cancelled.
+    pub fn start_at(self, time: Timestamp) -> Self {
+        self.with_field("start_at", time.to_string().into())
+    }
+
     /// Sets the `reference` of the trigger's notifications, by which you can find them.
     pub fn reference(self, reference: &str) -> Self {
         self.with_field("reference", reference.into())
@@ -176,7 +181,7 @@ pub struct Triggered {
 pub struct TriggerStatus {
     pub id: String,
     pub workflow: String,
-    /// `fanning_out`, `running`, `failed`, `done` or `cancelled`.
+    /// `scheduled`, `fanning_out`, `running`, `failed`, `done` or `cancelled`.
     pub state: String,
     /// The number of runs by state.
     pub runs: BTreeMap<String, u64>,

@@ -189,6 +189,7 @@ pub(super) fn format_trigger(output: &OutputStyle, trigger: &Value) -> String {
     let lines = [
         Some(format_heading(output, trigger)),
         Some(format!("Accepted {} from {}.", field_text(trigger, "created_at"), field_text(trigger, "requested_by"))),
+        trigger["start_at"].as_str().map(|at| format!("Start: {at}.")),
         join_items(&trigger["topics"]).map(|topics| format!("Topics: {topics}.")),
         trigger["sequence"].as_i64().map(|sequence| format!("Sequence: {sequence}.")),
         if trigger["superseded"] == true {

@@ -78,6 +78,9 @@ pub struct TriggerArgs {
     /// Order by this number instead of by arrival: a trigger that arrives after a higher one sends nothing
     #[arg(long, value_name = "NUMBER", requires = "replace", allow_negative_numbers = true)]
     sequence: Option<i64>,
+    /// Start the runs, and read the topics, at this time, such as 2027-03-30T09:00:00Z
+    #[arg(long, value_name = "TIME")]
+    start_at: Option<String>,
     /// Send a copy of the one recipient's emails to this address; repeat for several
     #[arg(long, value_name = "ADDRESS")]
     cc: Vec<String>,
@@ -158,6 +161,7 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
         "data" | "content" => Some(format!("--{field} {rest}").trim_end().to_owned()),
         "actor" | "exclude" | "brand" | "class" | "category" | "template" => Some(format!("--{field}")),
         "reference" | "group" | "scope" | "metadata" | "cc" | "bcc" | "sequence" => Some(format!("--{field}")),
+        "start_at" => Some("--start-at".into()),
         "attachments" => Some("--attach".into()),
         "channels" => Some("--channel".into()),
         "cancel_key" => Some("the cancel key".into()),
@@ -253,6 +257,9 @@ pub async fn trigger(context: &CommandContext, client: &Client, args: &TriggerAr
     }
     if let Some(sequence) = args.sequence {
         fields["sequence"] = sequence.into();
+    }
+    if let Some(start_at) = &args.start_at {
+        fields["start_at"] = json!(start_at);
     }
     for (name, addresses) in [("cc", &args.cc), ("bcc", &args.bcc)] {
         if !addresses.is_empty() {
