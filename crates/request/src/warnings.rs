@@ -53,6 +53,11 @@ warning_codes! {
     TrackedUrl = "tracked_url",
     SmsCharacter = "sms_character",
     IdIsNotRecipient = "id_is_not_recipient",
+    TopicReadEarly = "topic_read_early",
+    ReplaceForgetsExits = "replace_forgets_exits",
+    AddressChanged = "address_changed",
+    OptionalClass = "optional_class",
+    QuietHoursPastExpiry = "quiet_hours_past_expiry",
 }
 
 /// Displayed as one member of a Structured Field List (RFC 8941): `code; message="…"`.
@@ -92,6 +97,10 @@ impl Warnings {
         for Warning { code, message } in other.0 {
             self.add(code, message);
         }
+    }
+
+    pub fn remove(&mut self, code: WarningCode) {
+        self.0.retain(|warning| warning.code != code);
     }
 
     #[must_use]

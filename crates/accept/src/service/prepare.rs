@@ -25,7 +25,7 @@ use crate::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries,
 use crate::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
 use crate::refusal::Refusal;
 use crate::stored_recipients::RequestContext;
-use crate::submission::warnings::inspect_messages;
+use crate::submission::warnings::{check_quiet_hours, inspect_messages};
 use crate::submission::{Submission, ValidationContext, find_problems, validate_request};
 use crate::unreadable;
 
@@ -116,6 +116,9 @@ impl IntakeService {
             );
         }
         let mut candidate = self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await;
+        if let Ok(Some(planned)) = &candidate.plan {
+            check_quiet_hours(planned, &(self.platform.policy)(), &mut candidate.warnings);
+        }
         // The category's class could not be read. Refuse the request even if validation could read it, or a retry would
         // get another id, and the key's limits would go unchecked.
         if let Some(Err(problem)) = category_class

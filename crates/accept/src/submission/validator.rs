@@ -243,7 +243,11 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             submission.inputs.push_format = PushFormat::V4;
         }
         // The trigger's response or the broadcast's preview has already reported these.
+        if !self.context.is_accepted_work || self.context.is_preview {
+            warnings::check_providers(&self.context, &mut submission);
+        }
         if !self.context.is_accepted_work {
+            warnings::check_class(&mut submission);
             warnings::check_placeholders(&submission.inputs.source, &mut submission.warnings);
         }
         if self.is_hidden_in_browsers

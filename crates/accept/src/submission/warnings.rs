@@ -5,6 +5,8 @@ use belfry_core::message::sms::{CostlyCharacter, count_sms_segments};
 use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::deliveries::PlannedNotification;
+use belfry_directory::categories::SECURITY_TEMPLATES;
+use belfry_domain::ending::OutboxUse;
 use belfry_domain::{ChannelKind, ReasonCode, State};
 use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_templates::email_risks::{EmailRisk, find_risks};
@@ -12,6 +14,7 @@ use belfry_templates::inputs::{ContentSource, RenderInputs};
 
 use crate::submission::{Submission, ValidationContext};
 
+const RECEIPT_TEMPLATE: &str = "receipt";
 /// In either encoding, an SMS segment holds at least this many bytes of the text's UTF-8.
 const MIN_SEGMENT_BYTES: usize = 67;
 
@@ -63,6 +66,58 @@ pub(crate) fn inspect_messages(submission: &mut Submission<'_>) -> usize {
         }
     }
     segments
+}
+
+/// Warns about a real message that only the outbox would take. A sample recipient has devices on every push
+/// platform, so one provider is enough for them.
+pub(crate) fn check_providers(context: &ValidationContext<'_>, submission: &mut Submission<'_>) {
+    let (policy, environment) = (context.policy, &context.request_context.caller.environment);
+    let lacks_provider = |channel: ChannelKind| {
+        policy.channel_providers(channel).next().is_none()
+            && policy.outbox_use(channel, environment) == OutboxUse::Fallback
+    };
+    let is_sample = context.id.is_none();
+    let mut channels = submission.slots.iter().map(|slot| slot.channel).filter(|channel| lacks_provider(*channel));
+    if let Some(channel) =
+        channels.find(|channel| !(is_sample && channel.is_push()) || ChannelKind::PUSH.into_iter().all(lacks_provider))
+    {
+        let message = format!(
+            "The channel {channel} has no provider, so its messages go to the outbox and reach nobody. Add one."
+        );
+        submission.warnings.add(WarningCode::ChannelWithoutProvider, message);
+    }
+}
+
+/// Warns about a built-in template that a person must get, in a class that they can turn off.
+pub(crate) fn check_class(submission: &mut Submission<'_>) {
+    let Some(template) = submission.inputs.source.template_ref().filter(|_| !submission.class.required) else { return };
+    let name = template.name.as_str();
+    if SECURITY_TEMPLATES.contains(&name) || name == RECEIPT_TEMPLATE {
+        let message = format!(
+            "People who have opted out of the class {} will not get the template {name}. Send it in a required class, \
+             such as security or receipt.",
+            submission.class.name
+        );
+        submission.warnings.add(WarningCode::OptionalClass, message);
+    }
+}
+
+/// Warns about a message that its class's quiet hours would hold until it has expired.
+pub(crate) fn check_quiet_hours(planned: &PlannedNotification, policy: &Policy, warnings: &mut Warnings) {
+    let class = &planned.notification.class;
+    let Some(hours) = &policy.admission_rules(class).quiet_hours else { return };
+    let zone = RenderInputs::json_time_zone(&planned.inputs);
+    if planned
+        .deliveries
+        .iter()
+        .any(|delivery| hours.next_allowed_at(delivery.due_at, zone.as_deref()) >= delivery.expires_at)
+    {
+        let message = format!(
+            "The quiet hours of the class {class} last until the message has expired, so it will not be sent. Use a \
+             class without quiet hours, or a later expiry."
+        );
+        warnings.add(WarningCode::QuietHoursPastExpiry, message);
+    }
 }
 
 /// Warns about template syntax in inline content.

@@ -76,6 +76,8 @@ impl ProfileWrite {
 pub struct PlannedMerge {
     pub write: ProfileWrite,
     pub is_change: bool,
+    /// Whether it changes or removes a stored email address or phone number.
+    pub replaces_address: bool,
     /// Whether the write should be applied even without a change, so that an older write that is still pending yields to it.
     pub renews_times: bool,
     /// Whether the write is older than a deletion of the recipient, and so does nothing.
@@ -173,10 +175,13 @@ impl RecipientService {
                     previous.is_none_or(|previous| *at >= previous.plus(RENEWAL_INTERVAL))
                 });
             let renews_times = !precedes_deletion && (is_renewal_due || profile.sequences != old.sequences);
+            let email_of = |profile: &Profile| profile.email.as_ref().map(|mailbox| mailbox.email.0.to_lowercase());
+            let replaces_address = old.email.is_some() && email_of(&old) != email_of(&profile)
+                || old.phone.is_some() && old.phone != profile.phone;
             let is_change = profile
                 != Profile { written_at: profile.written_at.clone(), sequences: profile.sequences.clone(), ..old };
             let merged = Recipient { profile, devices };
-            merges.push(PlannedMerge { write, is_change, renews_times, precedes_deletion, merged });
+            merges.push(PlannedMerge { write, is_change, replaces_address, renews_times, precedes_deletion, merged });
         }
         Ok(if problems.is_empty() { Ok(merges) } else { Err(problems) })
     }

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use belfry_core::policy::Policy;
 use belfry_core::policy::consent::ConsentQuery;
 use belfry_core::policy::holders::HolderSource;
-use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_domain::broadcast::{AudienceLayout, Broadcast};
-use belfry_domain::ending::OutboxUse;
 use belfry_request::warnings::{WarningCode, Warnings};
 
 use super::BroadcastService;
@@ -56,14 +55,6 @@ impl BroadcastService {
         let mut queries = Vec::new();
         for PlannedNotification { notification, deliveries, inputs, .. } in rows {
             for delivery in deliveries.iter().filter(|delivery| delivery.state.is_waiting()) {
-                let channel = delivery.channel;
-                if delivery.lane.provider == OUTBOX_PROVIDER
-                    && policy.outbox_use(channel, &notification.environment) == OutboxUse::Fallback
-                {
-                    let message =
-                        format!("The channel {channel} has no provider, so its messages reach nobody. Add one.");
-                    warnings.add(WarningCode::ChannelWithoutProvider, message);
-                }
                 // A class with `unsubscribe` has skipped such rows already.
                 if !policy.offers_unsubscribe(&notification.class)
                     && let Some(address) = self.directory.recipients.address_sent_alone(delivery, notification, inputs)

@@ -41,7 +41,8 @@ use super::people::{TriggerPeople, explain_nameless_actor};
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
 use super::request::TriggerRequest;
 use super::warnings::{
-    warn_if_guests_share_an_email, warn_if_nobody_is_left, warn_if_sent_at_midnight, warn_of_other_workspace,
+    warn_if_an_address_is_replaced, warn_if_guests_share_an_email, warn_if_nobody_is_left, warn_if_sent_at_midnight,
+    warn_of_other_workspace, warn_of_stale_audience,
 };
 use crate::WORK_LEASE;
 use crate::definitions::{Definitions, resolve_categories};
@@ -303,6 +304,7 @@ impl Triggers {
         self.people.identify_guests(&owner, &mut request, &workflow).await?;
         let mut warnings = Warnings::default();
         warn_if_nobody_is_left(&mut warnings, &request.audience);
+        warn_of_stale_audience(&mut warnings, &request, &workflow);
         warn_if_guests_share_an_email(&mut warnings, &request.people);
         let copies = match self.plan_copies(&owner, &request, &workflow) {
             Ok(copies) => copies,
@@ -334,6 +336,7 @@ impl Triggers {
         let used = self.people.people_used(&workflow, &templates);
         let has_inline_profiles = request.people.iter().any(|(_, person)| !person.patch.is_empty());
         let mut problems = self.people.plan_people(&owner, &mut request, &mut content, &used, written_at).await?;
+        warn_if_an_address_is_replaced(&mut warnings, &request);
         if problems.is_empty() {
             problems = self.check_steps(caller, &workflow, (&content, &request), &templates, &mut warnings).await;
             explain_nameless_actor(&mut problems, &content, &used);

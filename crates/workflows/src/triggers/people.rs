@@ -13,6 +13,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::records::{Result, Tracked};
 use belfry_directory::recipients::RecipientService;
+use belfry_directory::recipients::guests::is_guest;
 use belfry_directory::recipients::profiles::PlannedMerge;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::Workflow;
@@ -95,7 +96,8 @@ impl TriggerPeople {
         };
         request.audience.recipients.retain(|id| !deleted.contains(id));
         let policy = (self.platform.policy)();
-        for PlannedMerge { write, is_change, renews_times, merged, .. } in merges {
+        for PlannedMerge { write, is_change, replaces_address, renews_times, merged, .. } in merges {
+            request.replaces_address |= replaces_address && !is_guest(&write.id);
             if content.actor.as_ref() == Some(&write.id) {
                 let mut actor =
                     Person::new(&write.id, self.platform.vault.readable_identity(owner, &write.id, &merged.profile));

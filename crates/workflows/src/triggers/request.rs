@@ -154,6 +154,8 @@ pub(super) struct TriggerRequest {
     pub actor: Option<String>,
     /// The actor and the recipients with changes to their profiles, each with their JSON pointer.
     pub people: Vec<(String, InlineRecipient)>,
+    /// Whether one of those changes replaces a stored address. Known once the profiles are read.
+    pub replaces_address: bool,
     pub data: String,
     /// JSON text.
     pub attachments: Option<String>,
@@ -254,6 +256,7 @@ impl TriggerRequest {
             skipped,
             actor,
             people,
+            replaces_address: false,
             data: data.unwrap_or_else(|| "{}".into()),
             attachments: (!attachments.is_empty()).then(|| serde_json::json!(attachments).to_string()),
             brand,

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use belfry_core::policy::Policy;
 use belfry_directory::recipients::guests::is_guest;
 use belfry_directory::recipients::request::InlineRecipient;
-use belfry_domain::workflow::PossibleSend;
+use belfry_domain::workflow::{Delay, PossibleSend, Step, StepKind, Workflow};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::warnings::{WarningCode, Warnings};
 
 use super::CancelCounts;
 use super::audience::Audience;
+use super::request::TriggerRequest;
 use crate::runs::record::ActiveRun;
 
 pub(super) fn warn_if_nobody_is_left(warnings: &mut Warnings, audience: &Audience) {
@@ -19,6 +20,35 @@ pub(super) fn warn_if_nobody_is_left(warnings: &mut Warnings, audience: &Audienc
         let message = "Nobody is notified, because every recipient is the `actor` or is in `exclude`. To notify people of \
                        their own action, omit `actor`.";
         warnings.add(WarningCode::NoRecipientsLeft, message);
+    }
+}
+
+/// Warns of a trigger whose runs would not follow changes of its audience.
+pub(super) fn warn_of_stale_audience(warnings: &mut Warnings, request: &TriggerRequest, workflow: &Workflow) {
+    let waits_for_time = |step: &&Step| matches!(step.kind, StepKind::Delay(Delay::Until { .. }));
+    if !request.audience.topics.is_empty()
+        && request.start_at.is_none()
+        && let Some(step) = workflow.steps.iter().find(waits_for_time)
+    {
+        let message = format!(
+            "The topics are read now, and step `{}` then waits, so later subscribers get nothing and former ones are still \
+             notified. Pass `start_at` instead, with one trigger for each reminder.",
+            step.name
+        );
+        warnings.add(WarningCode::TopicReadEarly, message);
+    }
+    if request.replaces && workflow.has_exits() {
+        let message = "A trigger with `replace` starts again for people whom `exit_on` has ended in the one that it \
+                       replaces. Leave them out of it, or remove them from its topic.";
+        warnings.add(WarningCode::ReplaceForgetsExits, message);
+    }
+}
+
+pub(super) fn warn_if_an_address_is_replaced(warnings: &mut Warnings, request: &TriggerRequest) {
+    if request.replaces_address {
+        let message = "The trigger replaces a stored recipient's email address or phone number, so all their later messages \
+                       go there, password resets included. To use another address once, send a notification with it in `to`.";
+        warnings.add(WarningCode::AddressChanged, message);
     }
 }
 
