@@ -25,6 +25,7 @@ export interface Template extends TemplateSummary {
   files: Files;
   /** The default locale is first. */
   locales: string[];
+  lint: Finding[];
 }
 
 export interface TemplateHistory {

@@ -13,6 +13,7 @@
   import Modal from "./Modal.svelte";
   import { refreshAll } from "./resource.svelte";
   import SelectField from "./SelectField.svelte";
+  import Sentence from "./Sentence.svelte";
   import { toast } from "./toast.svelte";
 
   const props: { action: Action } = $props();
@@ -67,6 +68,9 @@
         </Callout>
       </div>
     {/if}
+    {#each action.warnings ?? [] as { text, isError }, index (index)}
+      <Callout tone={isError ? "danger" : "warning"}>{isError ? "Error" : "Warning"}: <Sentence {text} /></Callout>
+    {/each}
     {@render controls(action.fields ?? [])}
     {#if action.advancedFields}
       <!-- Unlike a `Disclosure`, this keeps its fields in the form while it is closed. -->

@@ -35,6 +35,8 @@ export interface Action {
   /** Defaults to `label`. */
   title?: string;
   description: string;
+  /** Each is shown as a notice above the fields. */
+  warnings?: { text: string; isError?: boolean }[];
   danger?: boolean;
   /** A fixed reason for the audit log. Without it, the dialog asks for one. */
   reason?: string;

@@ -220,7 +220,10 @@ async function showsErrorsAtTheirLine(stage) {
   await edit("text.txt", "one\n{{ carrier }}");
   await button("text.txt:2").first().waitFor();
   await button("Publish").click();
-  await dialog.getByText("Warning: it uses `carrier`").waitFor();
+  await dialog.getByText("Warning: it uses carrier").waitFor();
+  await dialog.getByText(/^Error:\s+text.txt\s*: .*carrier/).waitFor();
+  assert.equal(await dialog.getByText("has a lint error").count(), 0);
+  await dialog.getByText("Messages that are already waiting, such as scheduled ones, keep the old version.").waitFor();
   await confirm();
 }
 

@@ -7,9 +7,10 @@ import { confirmAction } from "../../ui/confirm.svelte";
 import { toast } from "../../ui/toast.svelte";
 import { templateNames } from "../../workflows/data/samples";
 import type { TemplateDraft } from "./draft.svelte";
+import { warningsBeforePublishing } from "./findings";
 import { describeOrigin, shortVersion } from "./labels";
 
-/** Publishes a saved version, after showing what it could break. */
+/** Publishes a saved version, after showing its lint findings and what it could break. */
 export async function confirmPublish(
   draft: TemplateDraft,
   version: string,
@@ -17,14 +18,13 @@ export async function confirmPublish(
   onpublished?: () => unknown,
 ): Promise<void> {
   const expected = draft.live?.live ?? null;
-  const warnings = await draft.publishWarnings(version);
+  const [saved, risks] = await Promise.all([draft.read(version), draft.publishWarnings(version)]);
   confirmAction({
     label,
-    description: [
-      `New notifications in ${draft.owner} will use version ${shortVersion(version)} of ${draft.name}.`,
-      "Those that were already accepted keep their version.",
-      ...warnings.map((warning) => `Warning: it ${warning}.`),
-    ].join(" "),
+    description:
+      `New messages in ${draft.owner} will use version ${shortVersion(version)} of ${draft.name}.` +
+      (draft.live ? " Messages that are already waiting, such as scheduled ones, keep the old version." : ""),
+    warnings: warningsBeforePublishing(saved?.lint ?? [], risks),
     isReasonOptional: true,
     async run(options) {
       await draft.publish({ version, expected }, options);

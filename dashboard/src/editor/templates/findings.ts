@@ -18,7 +18,24 @@ export function findingsOf(preview: Preview | undefined, failure: ApiError | und
         ...(preview?.messages ?? []).flatMap(({ error }) => (error ? { ...error, level: "error" as const } : [])),
         ...(preview?.lint ?? []),
       ];
+  return distinctBySeverity(findings);
+}
+
+function distinctBySeverity(findings: Finding[]): Finding[] {
   // Channels that share a file report the same error.
   const distinct = new Map(findings.map((finding) => [`${finding.file}:${finding.line}:${finding.message}`, finding]));
   return [...distinct.values()].sort((one, other) => LEVELS.indexOf(one.level) - LEVELS.indexOf(other.level));
+}
+
+/** `risks` are the server's warnings about callers. It repeats a lint error among them, which is shown once. */
+export function warningsBeforePublishing(lint: Finding[], risks: string[]): { text: string; isError?: boolean }[] {
+  const findings = distinctBySeverity(lint).filter(({ level }) => level !== "info");
+  const otherRisks = risks.filter((risk) => !findings.some(({ message }) => risk.endsWith(message)));
+  return [
+    ...findings.map(({ level, file, message }) => ({
+      text: file ? `\`${file}\`: ${message}` : message,
+      isError: level === "error",
+    })),
+    ...otherRisks.map((risk) => ({ text: `it ${risk}.` })),
+  ];
 }
