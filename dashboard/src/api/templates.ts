@@ -130,6 +130,12 @@ export const readTemplate = (name: string, version: string, options?: RequestOpt
 export const readHistory = (name: string, options?: RequestOptions) =>
   unlessMissing(request<TemplateHistory>("GET", `${pathOf(name)}/versions`, options));
 
+/** False after a rollback: the newest version then differs from the live one, but nobody waits to publish it. */
+export async function hasDraft({ name, latest, live }: TemplateSummary): Promise<boolean> {
+  if (!latest || latest === live) return false;
+  return !(await readHistory(name))?.publications.some(({ version }) => version === latest);
+}
+
 export const saveTemplate = (name: string, body: { files: Files; expected: string | null }, options: RequestOptions) =>
   request<{ version: string }>("PUT", pathOf(name), { ...options, body });
 

@@ -128,7 +128,7 @@ async function showsFigures(stage) {
   await click("by_inbox");
   await funnelShows("Delivered 4 100%", "Read 2 50%", "Clicked Not applicable");
   await open("edit-workflow/tips");
-  await stage.sees("newest version is not published");
+  await stage.sees("has a newer draft");
   await open("editor/tip");
   await stage.sees("This draft is older than the live version");
   await picture("template-old-draft");

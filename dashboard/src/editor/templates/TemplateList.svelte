@@ -1,7 +1,7 @@
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
   import { get, type Page } from "../../api/client";
-  import type { TemplateSummary } from "../../api/templates";
+  import { hasDraft, type TemplateSummary } from "../../api/templates";
   import PromoteButton from "../../promote/PromoteButton.svelte";
   import { link, router } from "../../shell/router.svelte";
   import ActorName from "../../ui/ActorName.svelte";
@@ -18,7 +18,8 @@
   /** Within a page, the latest change is first. Templates that come from files have no time, and are last. */
   async function load(cursor?: string) {
     const page = await get<Page<TemplateSummary>>("/v1/templates", { cursor });
-    return { ...page, data: page.data.toSorted((a, b) => (b.updated_at ?? "").localeCompare(a.updated_at ?? "")) };
+    const rows = await Promise.all(page.data.map(async (row) => ({ ...row, hasDraft: await hasDraft(row) })));
+    return { ...page, data: rows.toSorted((a, b) => (b.updated_at ?? "").localeCompare(a.updated_at ?? "")) };
   }
 </script>
 
@@ -47,7 +48,7 @@
       {#if template.live}<Badge tone="success">{shortVersion(template.live)}</Badge>
       {:else if template.origin}<Badge dot={false}>{capitalize(describeOrigin(template.origin))}</Badge>
       {:else}<Badge tone="info">Not published</Badge>{/if}
-      {#if template.origin && template.latest !== template.live}<small>A newer version is saved</small>{/if}
+      {#if template.origin && template.hasDraft}<small>Has a newer draft</small>{/if}
     </td>
     <td>
       <Time at={template.updated_at} />{#if template.updated_by}<small>

@@ -1,5 +1,5 @@
 // Suggests a trigger's data, from the samples of a workflow's templates and from what its expressions read.
-import { readTemplate, type Template } from "../../api/templates";
+import { hasDraft, readTemplate, type Template } from "../../api/templates";
 import type { Definition } from "../../api/workflows";
 import { getAt, isObject } from "../definition/json";
 import { dataListsRead, fieldsRead } from "../definition/references";
@@ -11,9 +11,16 @@ export const templateNames = (definition: Definition): string[] => [
   ...new Set(allSteps(definition).flatMap(({ send }) => send?.template || [])),
 ];
 
+/** The template's draft if it has one, and otherwise what is sent now. */
+async function readNewest(name: string): Promise<Template | undefined> {
+  const latest = await readTemplate(name, "latest");
+  return latest?.origin && !(await hasDraft(latest)) ? readTemplate(name, "live") : latest;
+}
+
 /** Leaves out those that cannot be read, which the workflow's validation reports. */
-export async function readTemplates(names: string[], version: "live" | "latest"): Promise<Template[]> {
-  const templates = await Promise.all(names.map((name) => readTemplate(name, version).catch(() => undefined)));
+export async function readTemplates(names: string[], version: "live" | "newest"): Promise<Template[]> {
+  const read = (name: string) => (version === "live" ? readTemplate(name, version) : readNewest(name));
+  const templates = await Promise.all(names.map((name) => read(name).catch(() => undefined)));
   return templates.filter((template) => template !== undefined);
 }
 

@@ -11,7 +11,7 @@ import type { Problem } from "./problems";
 
 export type Catalog = ReturnType<typeof loadCatalog>;
 
-const hasUnpublishedChanges = ({ latest, live }: Template): boolean => !!latest && latest !== live;
+const isDraft = ({ version, latest, live }: Template): boolean => version === latest && version !== live;
 
 /** Call it while a component initialises. */
 export function loadCatalog(definition: () => Definition) {
@@ -25,7 +25,7 @@ export function loadCatalog(definition: () => Definition) {
   });
   // Text, so that the templates are read again only when their names change.
   const usedNames = $derived(templateNames(definition()).sort().join("\n"));
-  const used = new Resource(() => readTemplates(usedNames.split("\n").filter(Boolean), "latest"));
+  const used = new Resource(() => readTemplates(usedNames.split("\n").filter(Boolean), "newest"));
 
   /** What is valid, but unlikely to do what the author expects. */
   function warnings(fromServer: Problem[]): Problem[] {
@@ -46,8 +46,8 @@ export function loadCatalog(definition: () => Definition) {
         `A later step depends on its ${untracked}. Choose or create a category that tracks them, unless your provider reports them.`;
       const messages = [
         template?.origin &&
-          hasUnpublishedChanges(template) &&
-          "Its template’s newest version is not published, so it is not sent or promoted.",
+          isDraft(template) &&
+          "Its template has a newer draft. The published version is the one that is sent and promoted.",
         missing && `Its template reads the step \`${missing}\`, which does not exist.`,
         trackingAdvice,
       ];
