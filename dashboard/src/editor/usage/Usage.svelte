@@ -1,12 +1,10 @@
-<!-- The folder and built-in templates with their counts. `templates/name[/locale]` opens one's samples in a panel. -->
+<!-- Every template with its counts. `templates/name[/locale]` opens the samples of a folder or built-in one. -->
 <script lang="ts">
-  import LayoutTemplate from "@lucide/svelte/icons/layout-template";
-  import { get } from "../../api/client";
-  import { mergeCounters, sumCounters, type Counters } from "../../api/counters";
-  import { listFolderTemplates } from "../../api/templates";
+  import { mergeCounters, sumCounters } from "../../api/counters";
+  import { readCounterHistory } from "../../api/history";
+  import { listFolderTemplates, listTemplates, type FolderTemplate } from "../../api/templates";
   import { link, linkWithQuery, navigate, router } from "../../shell/router.svelte";
   import Badge from "../../ui/Badge.svelte";
-  import EmptyState from "../../ui/EmptyState.svelte";
   import ErrorState from "../../ui/ErrorState.svelte";
   import { formatNumber, plural } from "../../ui/format";
   import Load from "../../ui/Load.svelte";
@@ -30,11 +28,7 @@
     Unknown: ["unknown"],
     Skipped: ["suppressed", "cancelled", "superseded"],
   };
-  const COLUMNS = [
-    "Template",
-    ...Object.keys(STATES_BY_COLUMN).map((label): Column => ({ label, align: "end" })),
-    "Lint",
-  ];
+  const COLUMNS = ["Template", ...Object.keys(STATES_BY_COLUMN).map((label): Column => ({ label, align: "end" }))];
 
   const storedRange = sessionStorage.getItem("range") ?? "";
   let range = $state(MINUTES_BY_RANGE.has(storedRange) ? storedRange : "7d");
@@ -42,17 +36,19 @@
 
   const selected = $derived(router.query.template ?? router.params[0]);
   const counters = new Resource(
-    () =>
-      get<{ steps: Counters[] }>(`/admin/api/history/${MINUTES_BY_RANGE.get(range)}`).then(({ steps }) =>
-        mergeCounters(steps),
-      ),
+    async () => mergeCounters((await readCounterHistory(MINUTES_BY_RANGE.get(range) ?? 0)).steps),
     () => 10,
   );
+
+  /** The tenant's own templates are first. One that overrides a folder template shares its row. */
+  async function load(): Promise<{ name: string; folder?: FolderTemplate }[]> {
+    const [inFolder, all] = await Promise.all([listFolderTemplates(), listTemplates(Infinity)]);
+    const stored = all.filter(({ name }) => !inFolder.some((template) => template.name === name));
+    return [...stored, ...inFolder.map((folder) => ({ name: folder.name, folder }))];
+  }
 </script>
 
-<PageHeader
-  description="Requests for the folder and built-in templates across all tenants, and the first outcome of their deliveries. Later receipts and cancellations are not counted."
->
+<PageHeader description="Requests and the first outcome of their deliveries, in all tenants.">
   {#snippet actions()}<Segmented
       label="Time range"
       options={[...MINUTES_BY_RANGE.keys()]}
@@ -60,37 +56,33 @@
     />{/snippet}
 </PageHeader>
 {#if counters.error}<ErrorState message={counters.error.message} onretry={counters.reload} />{/if}
-<Load from={listFolderTemplates}>
+<Load from={load}>
   {#snippet children(templates)}
-    {const template = $derived(templates.find(({ name }) => name === selected))}
+    {const template = $derived(templates.find(({ name }) => name === selected)?.folder)}
     <Table
       label="Template usage"
       columns={COLUMNS}
       rows={templates}
       key={({ name }) => name}
-      isSelected={(row) => row === template}
+      isSelected={({ name }) => name === template?.name}
+      empty="No templates"
       clickable
     >
-      {#snippet row({ name, lint })}
-        <td><a href={linkWithQuery("templates", { template: name })}>{name}</a></td>
+      {#snippet row({ name, folder })}
+        <td>
+          <a href={folder ? linkWithQuery("templates", { template: name }) : link("editor", name)}>{name}</a>
+          {#if folder?.lint.length}
+            <Badge tone={folder.lint.some(({ level }) => level === "error") ? "danger" : "warning"}>
+              {plural(folder.lint.length, "lint finding")}
+            </Badge>
+          {/if}
+        </td>
         {#each Object.entries(STATES_BY_COLUMN) as [column, states] (column)}
           {const count = $derived(
             sumCounters(counters.value ?? {}, ...states.map((state) => `template/${name}/${state}`)),
           )}
           <td class={{ muted: !count }}>{counters.hasLoaded ? formatNumber(count) : "–"}</td>
         {/each}
-        <td>
-          {#if lint.length}
-            <Badge tone={lint.some(({ level }) => level === "error") ? "danger" : "warning"}>
-              {plural(lint.length, "finding")}
-            </Badge>
-          {:else}<Badge tone="success">Clean</Badge>{/if}
-        </td>
-      {/snippet}
-      {#snippet empty()}
-        <EmptyState icon={LayoutTemplate} title="No templates">
-          The folder of <code>templates.path</code> is empty.
-        </EmptyState>
       {/snippet}
     </Table>
     {#if template}
