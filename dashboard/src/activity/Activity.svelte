@@ -72,7 +72,7 @@
 </div>
 
 {#if view === "refused"}
-  <small>Requests that were rejected in the last 3 days, across all tenants, counted by key, route and cause.</small>
+  <small>The last 3 days, in all tenants.</small>
   <SearchableLog
     log="refused"
     label="Find by idempotency key or reference"

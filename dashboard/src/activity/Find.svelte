@@ -88,7 +88,7 @@
           <Card
             plain
             title="Rejected requests with this idempotency key or reference"
-            description="A rejected request creates no notification. Those of all tenants are kept for 3 days."
+            hint="A rejected request creates no notification. Those of all tenants are kept for 3 days."
           >
             <LogTable log="refused" find={search.text.slice(0, 255)} empty="None was found" />
             <a href={link("activity", "refused")}>Show all rejected requests</a>

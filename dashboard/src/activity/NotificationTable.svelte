@@ -81,8 +81,6 @@
   </Table>
   {#if rows.length && summaries.error}
     <small>{can("operate") ? "Addresses and subjects" : "Names"} could not be loaded. {summaries.error.message}</small>
-  {:else if rows.length && can("operate")}
-    <small>Your role sees addresses and subjects. Viewing them is recorded in the audit log.</small>
   {/if}
 </div>
 

@@ -14,9 +14,20 @@
 
   let sample = $state.raw(untrack(() => load()));
   let position = $state("0");
+  let isMasked = $state(false);
+  $effect(
+    () =>
+      void sample.then(
+        ({ masked }) => (isMasked = masked),
+        () => {},
+      ),
+  );
 </script>
 
-<Card {title}>
+<Card
+  {title}
+  hint={isMasked ? "Names are samples, and other personal values are masked. Recipients see their own." : undefined}
+>
   {#snippet actions()}
     {#await sample.then( ({ data }) => data, () => [] ) then rows}
       {#if rows.length > 1}
@@ -33,13 +44,10 @@
   {/snippet}
   {#await sample}
     <Skeleton />
-  {:then { data: rows, masked }}
+  {:then { data: rows }}
     {const row = $derived(rows[Number(position)])}
     {#if row}
       <MessageView message={row.message} />
-      {#if masked}<small>
-          Names, addresses and other personal values are masked here. Recipients see them whole.
-        </small>{/if}
     {:else}<EmptyState title={empty} compact />{/if}
   {:catch error}
     <ErrorState message={toApiError(error).message} onretry={() => (sample = load())} />

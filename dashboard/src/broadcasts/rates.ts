@@ -7,6 +7,7 @@ export interface Rate {
   label: string;
   value: string;
   note: string;
+  title?: string;
 }
 
 /**
@@ -24,15 +25,15 @@ export function ratesOf(counts: Counts, send: Send, confirmedChannels: string[])
     stage !== "sent" &&
     capableOf(stage, counts) > 0 &&
     (stage !== "delivered" || hasReceipts(counts, confirmedChannels));
-  return STAGES.filter(({ stage }) => applies(stage)).map(({ stage, label }) => {
+  return STAGES.filter(({ stage }) => applies(stage)).map(({ stage, label, meaning }) => {
     const gap = gapIn(stage, counts, [send]);
     if (gap) return { label, value: "–", note: gap };
     const base = Math.max(counts[stage], capableOf(stage, counts));
-    const caveat = stage === "opened" ? "; mail proxies inflate it" : "";
     return {
       label,
       value: formatPercent(counts[stage], base),
-      note: `${formatNumber(counts[stage])} of ${formatNumber(base)}${caveat}`,
+      note: `${formatNumber(counts[stage])} of ${formatNumber(base)}`,
+      title: meaning,
     };
   });
 }

@@ -69,7 +69,7 @@
 
 <Card
   title="Engagement"
-  description="Messages in {router.environment}, by when they were sent. Each counts once per stage."
+  hint="Messages in {router.environment}, by when they were sent. Each counts once per stage. Only a workflow’s rates leave out untracked emails."
 >
   {#snippet actions()}
     {#if selected}
@@ -90,7 +90,6 @@
     {const { filter, shown } = $derived(figures.value)}
     {const gaps = $derived(STAGES.map(({ stage }) => gapIn(stage, shown.totals, sendsOf(filter))))}
     <Funnel figures={shown} sends={sendsOf(filter)} />
-    {#if !filter.workflow}<small>These rates include untracked emails. A workflow’s leave them out.</small>{/if}
     {#if gaps.includes(NOT_TRACKED)}
       <small>
         To count opens or clicks, send in a <a href={link("classes")}>class</a> or a

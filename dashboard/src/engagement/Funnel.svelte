@@ -15,7 +15,7 @@
     {const gap = $derived(gapIn(stage, counts, sends))}
     {const count = $derived(counts[stage])}
     {const base = $derived(rateBase(stage, figures, sends))}
-    <li>
+    <li title={meaning}>
       <span class="muted">{label}</span>
       <p>
         {#if gap}<span class="muted">{gap}</span>
@@ -33,7 +33,6 @@
             style:background="var(--chart-{color})"
           ></div>{/if}
       </div>
-      <small>{meaning}</small>
     </li>
   {/each}
 </ol>
@@ -50,7 +49,7 @@
   }
   li {
     display: grid;
-    grid-row: span 4;
+    grid-row: span 3;
     grid-template-rows: subgrid;
     padding-bottom: 8px;
   }

@@ -29,7 +29,7 @@
   const group = $derived(filter?.group ?? outcomes.all);
   const { totals } = $derived(group);
   const latency = $derived(
-    totals.p95_ms === null ? "" : `Median ${formatLatency(totals.p50_ms)}, p95 ${formatLatency(totals.p95_ms)}.`,
+    totals.p95_ms === null ? "" : `Median ${formatLatency(totals.p50_ms)}, p95 ${formatLatency(totals.p95_ms)}`,
   );
   const axis = $derived({
     from: outcomes.from,
@@ -59,9 +59,7 @@
 <div class="split">
   <Card
     title="Messages"
-    description="All tenants, in {router.environment}. Delivered means a receipt, a read, an open, a click, or stored in an inbox.{marks.length
-      ? ' Vertical lines mark the events listed below.'
-      : ''}"
+    hint="All tenants, in {router.environment}. Vertical lines mark the system events that are listed below."
   >
     <TimeChart
       label="Messages"
@@ -70,7 +68,7 @@
       {...axis}
     />
   </Card>
-  <Card title="Latency" description="Until a provider accepts the message. {latency}">
+  <Card title="Latency" description={latency} hint="Until a provider accepts the message.">
     <TimeChart
       label="Latency"
       series={[

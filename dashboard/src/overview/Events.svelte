@@ -32,7 +32,7 @@
 </script>
 
 <div class="halves">
-  <Card title="Requests" description="Accepted {intakeScope(router.environment)}. The rest covers all environments.">
+  <Card title="Requests" hint="Accepted {intakeScope(router.environment)}. The rest covers all environments.">
     <TimeChart
       label="Requests"
       {series}

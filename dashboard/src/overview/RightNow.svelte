@@ -40,16 +40,15 @@
 
 <Card
   title="Right now"
-  description="Incoming {intakeScope(
-    router.environment,
-  )}. The rest covers all environments. Counts are for the last 15 minutes."
+  description="Last 15 minutes"
+  hint="Incoming {intakeScope(router.environment)}. The rest covers all environments."
   plain
 >
   <div class="stats">
     <Stat
       label="Incoming"
       value="{formatNumber(sumCounters(rates, 'in'))}/s"
-      note={intake.join(", ") || "Notifications"}
+      note={intake.join(", ")}
       href={link("activity")}
     />
     <Stat
@@ -61,25 +60,25 @@
     <Stat
       label="Not delivered"
       value={ended("failed", "bounced", "expired", "parked")}
-      note="Failed, bounced, expired"
+      title="Failed, bounced, expired"
       href={link("activity", "failed")}
     />
     <Stat
       label="Unknown outcome"
       value={formatNumber(unknown)}
-      note="All still on record"
+      title="All still on record"
       href={link("activity", "unknown")}
     />
     <Stat
       label="Skipped"
       value={ended("suppressed", "cancelled", "superseded")}
-      note="Suppressed or cancelled"
+      title="Suppressed or cancelled"
       href={link("activity", "suppressed")}
     />
     <Stat
       label="Duplicates blocked"
       value={formatNumber(sumCounters(recent, "repeat"))}
-      note={duplicates.join(", ") || "Repeated requests"}
+      note={duplicates.join(", ")}
       href={link("repeats")}
     />
   </div>

@@ -14,7 +14,8 @@
 <Stat
   label="Waiting now"
   value={live.isReady ? formatNumber(countWaiting(providers)) : "–"}
-  note={blocked ? `${formatNumber(blocked)} for a provider that is down` : "Queued or scheduled, in all environments"}
+  note={blocked ? `${formatNumber(blocked)} for a provider that is down` : undefined}
+  title="Queued or scheduled, in all environments"
   tone={blocked ? "danger" : undefined}
   href={link("providers")}
 />

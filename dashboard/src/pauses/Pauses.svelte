@@ -35,7 +35,7 @@
   {/snippet}
 </PageHeader>
 <Card title="Active pauses" plain><ActivePauses onstop={(target) => (dialog = { target })} /></Card>
-<Card title="Sending now" description="Unfinished broadcasts, and the sources of the latest notifications." plain>
+<Card title="Sending now" hint="Unfinished broadcasts, and the sources of the latest notifications." plain>
   <!-- It is not polled, so that a row does not move just as someone clicks it. -->
   <Load from={findSources}>
     {#snippet children({ sources, sampled })}

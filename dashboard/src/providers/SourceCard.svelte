@@ -19,7 +19,11 @@
   const skippedCount = $derived(count("early", "tombstone", "elsewhere"));
 </script>
 
-<Card title="Source {source.name}" description="Events in the last 3 days, on all nodes.">
+<Card
+  title="Source {source.name}"
+  description="Last 3 days"
+  hint="The counts cover all nodes. The unrouted types are the latest 20 that this node has read."
+>
   {#snippet actions()}
     <Button permission="operate" size="sm" onclick={() => (isTrying = true)}>Try an event</Button>
   {/snippet}
@@ -64,9 +68,6 @@
         <td class="muted"><Time at={last_seen_at} /></td>
       {/snippet}
     </Table>
-    <small>
-      Each node remembers the latest 20 unrouted types that it has read. These are from the node that serves this page.
-    </small>
   {/if}
 </Card>
 {#if isTrying}<TryEvent {source} onclose={() => (isTrying = false)} />{/if}

@@ -55,7 +55,7 @@
     {:else}<p class="muted">None of their own</p>{/if}
   </Card>
   {#if consents.length}
-    <Card plain title="Consent records" description="Each one undid an unsubscribe.">
+    <Card plain title="Consent records" hint="Each one undid an unsubscribe.">
       <Table
         label="Consents"
         rows={consents.toReversed()}

@@ -49,10 +49,7 @@
       {/if}
     {/snippet}
   </RecipientRows>
-  <div class="row spread">
-    <small>
-      {#if reveal && rows.length}Your role sees addresses. Viewing them is recorded in the audit log.{/if}
-    </small>
+  <div class="row end">
     {#if next}
       <Button size="sm" busy={next === cursor && !page.error} onclick={() => ([earlier, cursor] = [rows, next])}>
         {query ? "Search further" : "Load more"}

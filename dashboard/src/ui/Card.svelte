@@ -1,10 +1,13 @@
 <!-- A bordered section. With `plain` it has only the heading, which suits a table. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import Hint from "./Hint.svelte";
 
   interface Props {
     title?: string;
     description?: string;
+    /** Shown on request, beside the title. */
+    hint?: string;
     /** The accessible name. Defaults to `title`. */
     label?: string;
     plain?: boolean;
@@ -12,14 +15,17 @@
     children: Snippet;
   }
 
-  let { title, description, label, plain, actions, children }: Props = $props();
+  let { title, description, hint, label, plain, actions, children }: Props = $props();
 </script>
 
 <section class={["stack", plain ? "unboxed" : "boxed"]} aria-label={label ?? title}>
   {#if title || actions}
     <div class="row spread">
       <div class="titles">
-        {#if title}<h2>{title}</h2>{/if}
+        {#if title}<div class="row" style:gap="2px">
+            <h2>{title}</h2>
+            {#if hint}<Hint text={hint} />{/if}
+          </div>{/if}
         {#if description}<p class="muted">{description}</p>{/if}
       </div>
       {#if actions}<div class="row">{@render actions()}</div>{/if}

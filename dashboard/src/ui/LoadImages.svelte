@@ -8,8 +8,12 @@
 </script>
 
 {#if !isLoaded && hasBlockedImages(html)}
-  <div class="row">
-    <Button size="sm" icon={Image} onclick={() => (isLoaded = true)}>Load images</Button>
-    <small>Their hosts will see that someone looked. Only images with an https address load.</small>
-  </div>
+  <Button
+    size="sm"
+    icon={Image}
+    title="Loads those with an https address. Their hosts will see that someone looked."
+    onclick={() => (isLoaded = true)}
+  >
+    Load images
+  </Button>
 {/if}

@@ -6,16 +6,18 @@
     label: string;
     value: string;
     note?: string;
+    /** A tooltip. */
+    title?: string;
     tone?: Tone;
     href?: string;
     /** Without a border, for use in a card. */
     plain?: boolean;
   }
 
-  let { label, value, note, tone, href, plain }: Props = $props();
+  let { label, value, note, title, tone, href, plain }: Props = $props();
 </script>
 
-<svelte:element this={href ? "a" : "div"} {href} class={["stat", { boxed: !plain }]}>
+<svelte:element this={href ? "a" : "div"} {href} {title} class={["stat", { boxed: !plain }]}>
   <span class="muted">{label}</span>
   <strong data-tone={tone}>{value}</strong>
   {#if note}<small>{note}</small>{/if}

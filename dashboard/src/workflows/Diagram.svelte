@@ -52,4 +52,3 @@
     </div>
   {/each}
 </Flow>
-<small>Counts cover the runs that are still on record, of all versions.</small>

@@ -2,7 +2,7 @@
   import WorkflowIcon from "@lucide/svelte/icons/workflow";
   import { listWorkflows, type DraftSummary, type Workflow } from "../api/workflows";
   import PromoteButton from "../promote/PromoteButton.svelte";
-  import { link, router } from "../shell/router.svelte";
+  import { link } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
   import ActorName from "../ui/ActorName.svelte";
   import Badge from "../ui/Badge.svelte";
@@ -32,7 +32,7 @@
   }
 </script>
 
-<PageHeader description="The workflows that {router.owner} can trigger.">
+<PageHeader>
   {#snippet actions()}<PromoteButton /><NewWorkflow />{/snippet}
 </PageHeader>
 <Load from={load}>

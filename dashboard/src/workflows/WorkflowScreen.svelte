@@ -69,7 +69,7 @@
 {:else if showsCall}<WorkflowCall {name} hasChanges={!!draft.value} />
 {:else}
   <div class="halves">
-    <Card title="Steps" plain>
+    <Card title="Steps" hint="Counts cover the runs that are still on record, of all versions." plain>
       {#if steps.error}<ErrorState message={steps.error.message} onretry={steps.reload} />{/if}
       {#if workflow?.problems}
         <Callout tone="danger" title="This workflow has problems">

@@ -132,11 +132,9 @@
   </Table>
   {#if rows.length}
     <small>
-      {can("reveal")
-        ? "Viewing subjects and messages is recorded in the audit log."
-        : can("open_own_tests")
-          ? "Your role can open only your own tests."
-          : "Your role cannot open messages."}
+      {#if !can("reveal")}Your role {can("open_own_tests")
+          ? "can open only your own tests"
+          : "cannot open messages"}.{/if}
       To read one-time codes, use the <a href="/admin/outbox">developer outbox</a> with an API key.
     </small>
   {/if}

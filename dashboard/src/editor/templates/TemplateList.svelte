@@ -3,7 +3,7 @@
   import { get, type Page } from "../../api/client";
   import { hasDraft, type TemplateSummary } from "../../api/templates";
   import PromoteButton from "../../promote/PromoteButton.svelte";
-  import { link, router } from "../../shell/router.svelte";
+  import { link } from "../../shell/router.svelte";
   import ActorName from "../../ui/ActorName.svelte";
   import Badge from "../../ui/Badge.svelte";
   import Button from "../../ui/Button.svelte";
@@ -23,7 +23,7 @@
   }
 </script>
 
-<PageHeader description="The templates of {router.owner}. A published version is live within 2 seconds.">
+<PageHeader>
   {#snippet actions()}
     <PromoteButton />
     <Button permission="edit" variant="primary" icon={Plus} onclick={() => createTemplate()}>New template</Button>
