@@ -237,8 +237,18 @@ async function rollsBack(stage) {
   await button("Roll back").click();
   await confirm();
   assert.match((await mailThrough(stage, url)).raw, /It is on its way/);
+  const steps = [{ name: "notify", send: { channels: ["email"], template: "parcel" } }];
+  await stage.api("PUT", "/v1/workflows/parcels", { class: "receipt", steps });
+  await open("edit-workflow/parcels");
+  await button("Play").click();
+  // Play suggests the templates' data, and so is shown only once they have been read.
+  await page.getByRole("group", { name: "Data" }).waitFor();
+  await button("Edit").click();
+  await button("notify").waitFor();
+  assert.deepEqual(await page.locator(".notice").allInnerTexts(), []);
   // The editor opens what is live, not the newer version that was rolled back.
   await open("editor");
+  assert.doesNotMatch(await page.getByRole("row", { name: /^parcel/ }).innerText(), /newer/);
   await open("editor/parcel");
   await sees("Live: ");
   await file("text.txt").click();

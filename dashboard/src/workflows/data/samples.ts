@@ -14,7 +14,8 @@ export const templateNames = (definition: Definition): string[] => [
 /** The template's draft if it has one, and otherwise what is sent now. */
 async function readNewest(name: string): Promise<Template | undefined> {
   const latest = await readTemplate(name, "latest");
-  return latest?.origin && !(await hasDraft(latest)) ? readTemplate(name, "live") : latest;
+  const wasRolledBack = latest?.origin && latest.latest !== latest.live && !(await hasDraft(latest));
+  return wasRolledBack ? readTemplate(name, "live") : latest;
 }
 
 /** Leaves out those that cannot be read, which the workflow's validation reports. */
