@@ -1,5 +1,6 @@
 // What a notification is called in lists and headings.
 import type { ContentSummary, Delivery, Names, Notification } from "../api/notifications";
+import { factsOf } from "../ui/channels";
 import { capitalize, formatTime, humanize } from "../ui/format";
 
 export const nameOf = (names: Names | undefined, id: string): string => names?.get(id) ?? id;
@@ -13,6 +14,13 @@ export function recipientLabels(notification: Notification, summary?: ContentSum
   const labels = summary?.to ? [summary.name, summary.to, recipient] : [summary?.name, recipient, masked];
   const [first = "No address", second] = new Set(labels.filter((label): label is string => !!label));
   return [first, second];
+}
+
+/** Whether `label`, which is masked only for some roles, is the address of a delivery to the recipient. */
+export function isAddressOf({ address, channel, slot }: Delivery, label = ""): boolean {
+  const [start = "", end = ""] = address.toLowerCase().split("…");
+  const isOwn = (channel === "email" && !/^b?cc/.test(slot)) || !!factsOf(channel)?.usesPhone;
+  return label === address || (isOwn && label.toLowerCase().startsWith(start) && label.toLowerCase().endsWith(end));
 }
 
 /** The subject if the role may see it, and otherwise the broadcast, the template or the class. */

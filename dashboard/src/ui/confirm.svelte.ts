@@ -1,8 +1,9 @@
 // Actions that the user confirms in a dialog, with a reason for the audit log.
 import type { Snippet } from "svelte";
 import type { HTMLInputAttributes } from "svelte/elements";
+import type { Permission } from "../shell/session.svelte";
 import { dismissToast } from "./toast.svelte";
-import type { Option } from "./types";
+import type { Icon, MenuItem, Option } from "./types";
 
 export interface ActionField extends Pick<
   HTMLInputAttributes,
@@ -67,6 +68,14 @@ export const pendingAction = () => pending;
 export function confirmAction(action: Action): void {
   dismissToast();
   pending = { ...action };
+}
+
+export function menuItemFor(action: Action, permission: Permission, icon?: Icon): MenuItem {
+  return { label: action.label, danger: action.danger, permission, icon, onselect: () => confirmAction(action) };
+}
+
+export function buttonFor(action: Action, permission: Permission, icon?: Icon): MenuItem {
+  return { ...menuItemFor(action, permission, icon), button: "secondary" };
 }
 
 export function closeConfirmation(): void {

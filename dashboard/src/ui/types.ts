@@ -26,6 +26,8 @@ export interface MenuItem {
   checked?: boolean;
   /** A user without it sees the item disabled, with the role that has it. */
   permission?: Permission;
+  /** Makes `Actions` show the item as a button. */
+  button?: "primary" | "secondary";
   onselect: () => void;
 }
 

@@ -95,6 +95,7 @@ async function explainsInThePanel(stage) {
   assert.doesNotMatch(await panel.innerText(), /lease|fence|The body of/);
   await click("Technical details");
   await sees(/lease 30 s · fence \d+/);
+  assert.doesNotMatch(await panel.innerText(), /k…@example.com/, "an admin sees the address once, and whole");
   await act("Show content");
   await sees("The body of Your invoice");
   await checkScreen(stage, "activity-panel");

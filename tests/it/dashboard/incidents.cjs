@@ -14,7 +14,7 @@ require("./stage.cjs")(async ({ page, api, send, apns, broker, redis, pushes, un
     await page.keyboard.press("Enter");
     await sees(verdict);
     // Case 50: only a receipt says delivered.
-    await sees(address.includes("delivered") ? "Delivered: yes" : /Delivered: no$/);
+    await page.getByRole("region", { name: "Outcome" }).getByText(address.includes("delivered") ? /^Delivered$/ : /^Not sent/).waitFor();
     await page.keyboard.press("Escape");
   }
   await find("ann+shop@example.com");

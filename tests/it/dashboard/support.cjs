@@ -41,14 +41,18 @@ async function findsHer(stage) {
 }
 
 async function seesWhatTheRoleLacks(stage, id) {
-  const { page, open, sees } = stage;
-  const assertLocked = async (name) => assert(await page.getByRole("button", { name }).isDisabled(), name);
-  await assertLocked("Edit profile · Operator role");
-  await assertLocked("Erase · Admin role");
+  const { page, open } = stage;
+  async function assertLocked(menu, name) {
+    await page.getByRole("button", { name: menu }).click();
+    assert(await page.getByRole("menuitem", { name }).isDisabled(), name);
+    await page.keyboard.press("Escape");
+    assert.equal(await page.locator("main button:disabled").count(), 0);
+  }
+  await assertLocked("Actions for the profile", "Edit profile Operator role");
+  await assertLocked("More actions", "Erase Admin role");
   await checkScreen(stage, "recipient-as-support");
   await open(`notification/${id}`);
-  await assertLocked("Show content · Operator role");
-  await sees("An admin can allow this for your role");
+  await assertLocked("More actions", "Show content Operator role");
 }
 
 async function allowsMore(stage, link) {

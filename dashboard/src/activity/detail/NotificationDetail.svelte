@@ -13,12 +13,12 @@
   import Skeleton from "../../ui/Skeleton.svelte";
   import { statusTone } from "../../ui/status";
   import Time from "../../ui/Time.svelte";
-  import { reasonLabel, recipientLabels, subjectLabel } from "../labels";
+  import { isAddressOf, recipientLabels, subjectLabel } from "../labels";
   import { summariesOf } from "../summaries.svelte";
   import DeliveryCard from "./DeliveryCard.svelte";
   import DuplicateCheck from "./DuplicateCheck.svelte";
   import { mayHaveDuplicates } from "./duplicates";
-  import { adviceOf, headlineOf } from "./outcome";
+  import { explanationOf, headlineOf } from "./outcome";
   import RequestCard from "./RequestCard.svelte";
 
   interface Props {
@@ -75,8 +75,7 @@
     {#each notification.deliveries as delivery (delivery.id)}
       {const channel = $derived(notification.deliveries.length > 1 ? `${channelLabel(delivery.channel)} · ` : "")}
       <Callout tone={statusTone(shownState(delivery))} title="{channel}{headlineOf(delivery)}">
-        <p>{reasonLabel(delivery)}</p>
-        {#if adviceOf(delivery)}<p class="muted">{adviceOf(delivery)}</p>{/if}
+        <p>{explanationOf(delivery)}</p>
         {#if delivery.folded_into}<a href={link("notification", delivery.folded_into)}>Open the digest</a>{/if}
       </Callout>
     {/each}
@@ -87,7 +86,14 @@
   <div class={wide ? "split" : "stack"}>
     <div class="stack">
       {#each notification.deliveries as delivery (delivery.id)}
-        <DeliveryCard {notification} {delivery} {diagnostics} {summary} names={names.value} />
+        <DeliveryCard
+          {notification}
+          {delivery}
+          {diagnostics}
+          {summary}
+          names={names.value}
+          showsAddress={![recipient, otherName].some((label) => isAddressOf(delivery, label))}
+        />
       {/each}
     </div>
     <div class="stack">

@@ -1,14 +1,12 @@
 <!-- What the caller asked for. Its values link to the notifications that share them. -->
 <script lang="ts">
-  import CirclePause from "@lucide/svelte/icons/circle-pause";
   import { isWaiting, type Names, type Notification } from "../../api/notifications";
   import StopDialog from "../../pauses/StopDialog.svelte";
   import { link, linkWithQuery } from "../../shell/router.svelte";
-  import ActionButton from "../../ui/ActionButton.svelte";
-  import Button from "../../ui/Button.svelte";
+  import Actions from "../../ui/Actions.svelte";
   import Card from "../../ui/Card.svelte";
+  import { buttonFor } from "../../ui/confirm.svelte";
   import CopyId from "../../ui/CopyId.svelte";
-  import Time from "../../ui/Time.svelte";
   import { nameOf } from "../labels";
   import { cancel } from "./actions";
 
@@ -29,11 +27,19 @@
 {/snippet}
 
 <Card title="Request">
+  {#snippet actions()}
+    <Actions
+      label="Actions for the request"
+      size="sm"
+      items={[
+        canCancel && buttonFor(cancel(notification), "help"),
+        !!group && { label: "Stop this group", permission: "operate", onselect: () => (isStopping = true) },
+      ]}
+    />
+  {/snippet}
   <dl class="facts">
     <dt>Id</dt>
     <dd><CopyId value={notification.id} label="notification id" short /></dd>
-    <dt>Received</dt>
-    <dd><Time at={notification.created_at} exact /></dd>
     {@render fact("Requested by", asked_by && nameOf(names, asked_by), linkWithQuery("activity", { asked_by }))}
     {@render fact("Class", notification.class)}
     {#if category !== notification.class}{@render fact(
@@ -65,16 +71,6 @@
       {@render fact("Metadata", `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`)}
     {/each}
   </dl>
-  {#if canCancel || group}
-    <div class="row">
-      {#if canCancel}<ActionButton {...cancel(notification)} permission="help" size="sm" />{/if}
-      {#if group}
-        <Button permission="operate" size="sm" icon={CirclePause} onclick={() => (isStopping = true)}>
-          Stop this group
-        </Button>
-      {/if}
-    </div>
-  {/if}
 </Card>
 {#if group && isStopping}
   <StopDialog

@@ -42,10 +42,17 @@ function describeRequesters(own: string | undefined, other: string | null | unde
 /** `others` are the notifications that the server found to have the same content and address. */
 export function findDuplicates(notification: Notification, others: SameContent["data"], nameOf: NameOf): Finding[] {
   const reached = reachedBy(notification);
-  const destinations = reached.map(({ address, channel }) => `${address} (${channel})`).join(" and ");
+  const destinations = [...new Set(reached.map(({ channel }) => channel))].join(" and ");
   return [
     ...notification.deliveries.flatMap((delivery) => findResends(delivery, nameOf)),
-    ...(reached.length > 1 ? [{ verdict: "Several devices or channels", text: `It went to ${destinations}.` }] : []),
+    ...(reached.length > 1
+      ? [
+          {
+            verdict: "Several devices or channels",
+            text: `It went to ${reached.length} addresses, by ${destinations}.`,
+          },
+        ]
+      : []),
     ...(reached.length ? others : []).map(({ id, apart_ms, asked_by }) => ({
       verdict: "Two requests",
       other: id,

@@ -1,6 +1,7 @@
 // Answers "did it arrive, and if not, why?" for one delivery.
 import type { Delivery } from "../../api/notifications";
-import { shownState, usesOutbox } from "../shown-state";
+import { reasonLabel } from "../labels";
+import { shownState } from "../shown-state";
 
 const HEADLINES = new Map([
   ["scheduled", "Not sent yet: it is scheduled"],
@@ -40,27 +41,17 @@ export function headlineOf(delivery: Delivery): string {
   return uncertain ? `${uncertain}, but an earlier attempt may have arrived` : (HEADLINES.get(shown) ?? shown);
 }
 
-/** Where to look next, if the state alone would mislead. */
-export function adviceOf(delivery: Delivery): string | undefined {
-  const { channel, unsubscribed_at } = delivery;
-  if (shownState(delivery) !== "accepted" || unsubscribed_at || channel === "inbox") return undefined;
-  return `No receipt has confirmed delivery. If it is missing, check ${channel === "email" ? "the spam folder and " : ""}the provider's log.`;
-}
+/** The server's reasons that only repeat a headline. */
+const OBVIOUS = /^(It arrived:.*?\.|Cancelled\.$|Waiting for its scheduled time\.$|A worker is sending it now\.$)/;
 
-export type Evidence = "yes" | "no" | "not known";
-
-/** A receipt, engagement or being in the inbox proves delivery. Their absence proves nothing. */
-export function evidenceOf(delivery: Delivery): [string, Evidence][] {
-  const { state, channel, timeline = [], may_have_arrived, clicked_at } = delivery;
-  const isSeen = timeline.some(({ receipt }) => receipt === "seen");
-  const isAccepted =
-    ["accepted", "delivered"].includes(state) || timeline.some(({ outcome }) => outcome === "accepted");
-  const wasEngaged = clicked_at ?? delivery.opened_at ?? delivery.unsubscribed_at;
-  const isDelivered = state === "delivered" || isSeen || wasEngaged || (channel === "inbox" && isAccepted);
-  const otherwise = may_have_arrived && state !== "bounced" && !usesOutbox(delivery) ? "not known" : "no";
-  return [
-    [usesOutbox(delivery) ? "Stored in the outbox" : "Accepted by provider", isAccepted ? "yes" : otherwise],
-    ["Delivered", isDelivered ? "yes" : otherwise],
-    clicked_at ? ["Clicked", "yes"] : ["Seen", isSeen ? "yes" : otherwise],
-  ];
+/** What the headline leaves open: the cause, or where to look for a message that nobody has confirmed. */
+export function explanationOf(delivery: Delivery): string {
+  const place = `${delivery.channel === "email" ? "the spam folder and " : ""}the provider's log`;
+  const advice = delivery.unsubscribed_at ? "" : ` If it is missing, check ${place}.`;
+  return reasonLabel(delivery)
+    .replace(OBVIOUS, "")
+    .replace(/^The provider accepted it; (.*?\.)/, `$1${advice}`)
+    .replace(/^(Suppressed|Bounced|Failed|Cancelled): /, "")
+    .trim()
+    .replace(/^./, (first) => first.toUpperCase());
 }

@@ -6,7 +6,7 @@ import { statusTone } from "../../ui/status";
 import type { Tone } from "../../ui/types";
 
 const OUTCOMES = new Map<string | undefined, [string, Tone]>([
-  ["accepted", ["accepted by the provider", "success"]],
+  ["accepted", ["sent", "success"]],
   ["in_outbox", ["stored in the outbox", "neutral"]],
   ["refused", ["rejected by the provider", "danger"]],
   ["recipient_gone", ["the address no longer exists", "danger"]],
