@@ -142,3 +142,14 @@ export async function findSuppressions(text: string): Promise<Suppression[]> {
   const found = (await Promise.all(channels.map(check))).flatMap(({ data }) => data);
   return [...new Map(found.map((suppression) => [suppression.id, suppression])).values()];
 }
+
+/** A recipient's row with whole addresses, and those addresses by the ids of their suppressions. It is audited. */
+export async function readUnmasked(id: string) {
+  const row = (await listRecipients({ query: id, reveal: true })).data.find((row) => row.id === id);
+  if (!row) return undefined;
+  const suppressed = new Map<string, string>();
+  for (const address of [row.email, row.phone].filter((address) => address !== null)) {
+    for (const suppression of await findSuppressions(address)) suppressed.set(suppression.id, address);
+  }
+  return { ...row, suppressed };
+}

@@ -1,15 +1,19 @@
 <script lang="ts">
   import Eye from "@lucide/svelte/icons/eye";
+  import Pencil from "@lucide/svelte/icons/pencil";
   import { request } from "../api/client";
   import type { Addresses, Profile } from "../api/recipients";
-  import ActionButton from "../ui/ActionButton.svelte";
+  import Actions from "../ui/Actions.svelte";
   import Card from "../ui/Card.svelte";
-  import type { Confirmation } from "../ui/confirm.svelte";
-  import ProfileButton from "./ProfileButton.svelte";
+  import { buttonFor, type Action } from "../ui/confirm.svelte";
+  import ProfileDialog from "./ProfileDialog.svelte";
 
-  let { id, profile }: { id: string; profile: Profile } = $props();
-  let unmasked = $state.raw<Addresses>();
+  /** `known` has the unmasked addresses, if the role sees them without asking. */
+  let { id, profile, known }: { id: string; profile: Profile; known?: Addresses } = $props();
+  let revealed = $state.raw<Addresses>();
+  let dialog = $state<ProfileDialog>();
 
+  const unmasked = $derived(known ?? revealed);
   const { email, phone } = $derived(unmasked ?? profile);
   const facts = $derived([
     ["Email", email],
@@ -20,25 +24,32 @@
     ...Object.entries(profile.attributes ?? {}),
   ]);
 
-  async function unmask(confirmation: Confirmation) {
-    unmasked = await request<Addresses>("POST", "/admin/api/addresses", { ...confirmation, body: { recipient: id } });
-    return "";
-  }
+  const unmask: Action = {
+    label: "Show addresses",
+    description: "This shows the recipient's unmasked email address and phone number.",
+    async run(confirmation) {
+      revealed = await request<Addresses>("POST", "/admin/api/addresses", { ...confirmation, body: { recipient: id } });
+      return "";
+    },
+  };
 </script>
 
 <Card title="Profile">
   {#snippet actions()}
-    {#if (email || phone) && !unmasked}
-      <ActionButton
-        label="Show addresses"
-        description="This shows the recipient's unmasked email address and phone number."
-        permission="reveal"
-        size="sm"
-        icon={Eye}
-        run={unmask}
-      />
-    {/if}
-    <ProfileButton {id} profile={{ ...profile, ...unmasked }} onsaved={() => (unmasked = undefined)} />
+    <Actions
+      label="Actions for the profile"
+      size="sm"
+      items={[
+        !!(email || phone) && !unmasked && buttonFor(unmask, "reveal", Eye),
+        {
+          label: "Edit profile",
+          icon: Pencil,
+          permission: "edit_profiles",
+          button: "secondary",
+          onselect: () => dialog?.open(),
+        },
+      ]}
+    />
   {/snippet}
   <dl>
     {#each facts as [label, value], index (index)}
@@ -49,6 +60,7 @@
     {/each}
   </dl>
 </Card>
+<ProfileDialog bind:this={dialog} {id} profile={{ ...profile, email, phone }} onsaved={() => (revealed = undefined)} />
 
 <style>
   dl {

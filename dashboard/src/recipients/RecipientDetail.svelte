@@ -7,12 +7,13 @@
   import ActivityFeed from "../activity/ActivityFeed.svelte";
   import NotificationPanel from "../activity/NotificationPanel.svelte";
   import { searchNotifications } from "../api/notifications";
-  import { listRecipients, readRecipient } from "../api/recipients";
+  import { readRecipient, readUnmasked } from "../api/recipients";
   import { link, router, withQuery } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
-  import ActionButton from "../ui/ActionButton.svelte";
+  import Actions from "../ui/Actions.svelte";
   import Badge from "../ui/Badge.svelte";
   import Card from "../ui/Card.svelte";
+  import { menuItemFor } from "../ui/confirm.svelte";
   import CopyId from "../ui/CopyId.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
@@ -30,22 +31,25 @@
   import ErasureReport from "./ErasureReport.svelte";
   import Preferences from "./Preferences.svelte";
   import { erase, exportData, type Erasure } from "./privacy";
-  import ProfileButton from "./ProfileButton.svelte";
   import ProfileCard from "./ProfileCard.svelte";
+  import ProfileDialog from "./ProfileDialog.svelte";
   import { stopEmailTo } from "./suppression-actions";
   import SuppressionTable from "./SuppressionTable.svelte";
   import Topics from "./Topics.svelte";
 
   let { id }: { id: string } = $props();
   let erasure = $state.raw<Erasure>();
+  let dialog = $state<ProfileDialog>();
 
   const recipient = new Resource(() => readRecipient(id));
-  // Only the list has the name that is part of an email address, and only for the roles that may see addresses.
-  const mailboxName = new Resource(async () => {
-    const rows = can("operate") ? (await listRecipients({ query: id, reveal: true })).data : [];
-    return rows.find((row) => row.id === id)?.name;
-  });
-  const name = $derived(recipient.value?.stored?.name ?? mailboxName.value);
+  const unmasked = new Resource(async () => (can("operate") ? readUnmasked(id) : undefined));
+  const name = $derived(recipient.value?.stored?.name ?? unmasked.value?.name);
+  const suppressions = $derived(
+    recipient.value?.suppressions.map((row) => ({
+      ...row,
+      address: unmasked.value?.suppressed.get(row.id) ?? row.address,
+    })) ?? [],
+  );
   const block = $derived(recipient.value?.block?.blocked ? recipient.value.block : undefined);
   // A block belongs to an id, as preferences do, so it would have no effect on a bare address.
   const canBlock = $derived(recipient.value?.block?.blocked === false && recipient.value.preferences_apply !== false);
@@ -77,20 +81,36 @@
     {#if block}<Badge tone="danger">Blocked</Badge>{/if}
   {/snippet}
   {#snippet actions()}
-    {#if recipient.value?.stored === null && !erasure}<ProfileButton {id} />{/if}
-    {#if hasEmail}<ActionButton {...stopEmailTo(emailTarget)} permission="help" icon={MailX} />{/if}
-    {#if canBlock}<ActionButton {...blockAll(id)} permission="help" variant="secondary" icon={Ban} />{/if}
-    <ActionButton {...exportData(id)} permission="administer" icon={Download} />
-    <ActionButton {...erase(id, (result) => (erasure = result))} permission="administer" icon={Trash} />
+    <Actions
+      label="More actions"
+      items={[
+        recipient.value?.stored === null &&
+          !erasure && {
+            label: "Add profile",
+            permission: "edit_profiles",
+            button: "secondary",
+            onselect: () => dialog?.open(),
+          },
+        hasEmail && menuItemFor(stopEmailTo(emailTarget), "help", MailX),
+        canBlock && menuItemFor(blockAll(id), "help", Ban),
+        menuItemFor(exportData(id), "administer", Download),
+        menuItemFor(
+          erase(id, (result) => (erasure = result)),
+          "administer",
+          Trash,
+        ),
+      ]}
+    />
   {/snippet}
 </PageHeader>
+<ProfileDialog bind:this={dialog} {id} />
 
 {#if block}<BlockNotice {id} {block} />{/if}
 {#if erasure}<ErasureReport {erasure} />{/if}
 {#if recipient.error}<ErrorState message={recipient.error.message} onretry={recipient.reload} />{/if}
 {#if recipient.value}
-  {const { stored, preferences, topics, suppressions } = $derived(recipient.value)}
-  {#if stored}<ProfileCard {id} profile={stored} />{/if}
+  {const { stored, preferences, topics } = $derived(recipient.value)}
+  {#if stored}<ProfileCard {id} profile={stored} known={unmasked.value} />{/if}
   {#if suppressions.length}<Card plain title="Suppressed addresses"><SuppressionTable rows={suppressions} /></Card>{/if}
   <Tabs
     label="Recipient details"
@@ -99,7 +119,7 @@
   {#if tab === "preferences" && recipient.value.preferences_apply === false}
     <EmptyState icon={MailX} title="This address has no preferences">
       Preferences belong to a recipient, and no recipient has this ID.
-      {#if hasEmail}To opt it out, choose “Stop email to this address”.
+      {#if hasEmail}To opt it out, choose “Stop email to this address” in the menu above.
       {:else}To opt it out, an operator can add a suppression.{/if}
     </EmptyState>
   {:else if tab === "preferences"}<Preferences general={preferences} isBlocked={!!block} />

@@ -1,16 +1,19 @@
 <script lang="ts" module>
   /** Kept for when the user returns from a recipient's page. It may be an address, so it is not in the URL. */
+  let dialog = $state<ProfileDialog>();
   let lastQuery = "";
 </script>
 
 <script lang="ts">
   import Upload from "@lucide/svelte/icons/upload";
-  import { link } from "../shell/router.svelte";
+  import UserPlus from "@lucide/svelte/icons/user-plus";
+  import { link, navigate } from "../shell/router.svelte";
+  import Actions from "../ui/Actions.svelte";
   import Button from "../ui/Button.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
   import { can } from "../shell/session.svelte";
   import SearchInput from "../ui/SearchInput.svelte";
-  import ProfileButton from "./ProfileButton.svelte";
+  import ProfileDialog from "./ProfileDialog.svelte";
   import RecipientTable from "./RecipientTable.svelte";
 
   const TYPING_PAUSE_MS = 300;
@@ -34,10 +37,28 @@
 
 <PageHeader>
   {#snippet actions()}
-    <Button permission="operate" icon={Upload} href={link("import-recipients")}>Import</Button>
-    <ProfileButton />
+    <Actions
+      label="More actions"
+      items={[
+        {
+          label: "Import",
+          icon: Upload,
+          permission: "operate",
+          button: "secondary",
+          onselect: () => navigate(link("import-recipients")),
+        },
+        {
+          label: "Add recipient",
+          icon: UserPlus,
+          permission: "edit_profiles",
+          button: "primary",
+          onselect: () => dialog?.open(),
+        },
+      ]}
+    />
   {/snippet}
 </PageHeader>
+<ProfileDialog bind:this={dialog} />
 
 <form class="row" {onsubmit}>
   <SearchInput

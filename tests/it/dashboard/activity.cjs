@@ -15,6 +15,15 @@ const mailTo = (recipient, subject, more) => ({
 const rowOf = ({ page }, name) => page.getByRole("row", { name });
 const panelOf = ({ page }, name) => page.getByRole("dialog", { name });
 
+/** The items of the page's menu that the role can choose. */
+async function menuOf(page) {
+  await page.getByRole("button", { name: "More actions" }).click();
+  await page.getByRole("menu").waitFor();
+  const items = await page.getByRole("menuitem", { disabled: false }).allInnerTexts();
+  await page.keyboard.press("Escape");
+  return items;
+}
+
 const untilState = ({ api, until }, id, state) =>
   until(`${id} is ${state}`, async () => (await api("GET", `/v1/notifications/${id}`)).state === state);
 
@@ -119,7 +128,7 @@ async function comparesContentNotTemplates(stage) {
 }
 
 async function showsARecipient(stage) {
-  const { page, api, open, enter, click, act, sees } = stage;
+  const { page, api, open, enter, click, act } = stage;
   await api("PUT", "/v1/recipients/kim/devices/tablet", { kind: "apns", token: "7".repeat(64) });
   await api("PUT", "/v1/recipients/kim/topics/doc-7/mute");
   await api("PUT", "/v1/preferences/kim", { categories: { marketing: { email: false } } });
@@ -129,7 +138,8 @@ async function showsARecipient(stage) {
   await rowOf(stage, /ann@example.com/).waitFor({ state: "detached" });
   await click("Kim Park");
   await rowOf(stage, /Your invoice/).waitFor();
-  await rowOf(stage, /k…@example.com Manual asked by mail/).waitFor();
+  await rowOf(stage, /kim@example.com Manual asked by mail/).waitFor();
+  assert.doesNotMatch(await page.locator("main").innerText(), /k…@/);
   assert.doesNotMatch(page.url(), /kim/);
   await checkScreen(stage, "recipient");
   for (const [tab, row] of [
@@ -143,25 +153,25 @@ async function showsARecipient(stage) {
   await act("Remove");
   await page.getByText("Suppressed addresses").waitFor({ state: "detached" });
   await page.reload();
-  await sees("k…@example.com");
+  await page.getByRole("region", { name: "Profile" }).getByText("kim@example.com").waitFor();
 }
 
 async function blocksAndUnblocks(stage) {
-  const { page, api, send, open, click, act, confirm, sees } = stage;
+  const { page, api, send, open, click, choose, act, confirm, sees } = stage;
   const reason = "Died on 2 January, says the bank's branch";
   const notice = page.locator("main").getByText("All messages to this person are blocked", { exact: true });
   for (const id of ["otto", "vera"]) await api("PUT", `/v1/recipients/${id}`, { email: "berg@example.com" });
   const first = await send(mailTo("otto", "Your December statement"));
   await untilState(stage, first, "accepted");
   await open(`recipient/${first}`);
-  await click("Block all messages");
+  await choose("More actions", "Block all messages");
   await page.getByRole("dialog").getByText("Other people at the same address are unaffected").waitFor();
   await checkScreen(stage, "recipient-block-dialog");
   await confirm(reason);
   await notice.waitFor();
   await sees(/Blocked since .+ by ada\./);
   await sees(`Reason: ${reason}`);
-  assert.equal(await page.getByRole("button", { name: "Block all messages" }).count(), 0);
+  assert.deepEqual(await menuOf(page), ["Stop email to this address", "Export data", "Erase"]);
   await click("Preferences");
   await rowOf(stage, /Nothing while blocked After an unblock: Required/)
     .first()
@@ -182,8 +192,9 @@ async function blocksAndUnblocks(stage) {
   assert.equal((await api("GET", `/v1/notifications/${suppressed}`)).state, "suppressed");
 
   // An erasure keeps the block, and leaves its reason nowhere.
-  await act("Block all messages", reason);
-  await click("Erase");
+  await choose("More actions", "Block all messages");
+  await confirm(reason);
+  await choose("More actions", "Erase");
   await page.getByLabel("Type the recipient id").fill("otto");
   await confirm();
   await sees("The reason was erased with the person's data.");
@@ -197,18 +208,19 @@ async function blocksAndUnblocks(stage) {
 }
 
 async function exportsAndErases(stage) {
-  const { page, api, send, open, click, act, confirm, enter, sees } = stage;
+  const { page, api, send, open, click, choose, confirm, enter, sees } = stage;
   await api("PUT", "/v1/recipients/max", { email: "max@example.com" });
   // More than one page of an export.
   const ids = await Promise.all(Array.from({ length: 25 }, (_, index) => send(mailTo("max", `Note ${index}`))));
   await open(`notification/${ids[0]}`);
   await click("max@example.com");
-  const [download] = await Promise.all([page.waitForEvent("download"), act("Export data")]);
+  await choose("More actions", "Export data");
+  const [download] = await Promise.all([page.waitForEvent("download"), confirm()]);
   const exported = JSON.parse(await readFile(await download.path(), "utf8"));
   assert.equal(exported.recipient.email, "max@example.com");
   assert.deepEqual(exported.notifications.map(({ notification }) => notification.id).sort(), ids.toSorted());
 
-  await click("Erase");
+  await choose("More actions", "Erase");
   await page.getByLabel("Type the recipient id").fill("kim");
   await enter("Reason", "ticket 7");
   await page.getByText("Nothing was erased").waitFor();
@@ -284,8 +296,8 @@ async function masksByRole(stage) {
   await open(`recipient/${id}`);
   await sees("k…@example.com");
   await assertMasked();
-  assert.deepEqual(await Promise.all(["Show addresses", "Export data", "Erase"].map(buttons)), [0, 0, 0]);
-  assert.equal(await buttons("Block all messages"), 1);
+  assert.equal(await buttons("Show addresses"), 0);
+  assert.deepEqual(await menuOf(page), ["Stop email to this address", "Block all messages"]);
   await click("Recipients");
   await rowOf(stage, /ann a…@example.com/).waitFor();
 

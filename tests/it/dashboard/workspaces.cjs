@@ -304,7 +304,7 @@ async function stopsMarketingButNotLoginCodes(stage) {
   await rowOf(stage, "by-address").filter({ hasText: "Suppressed" }).waitFor();
   await rowOf(stage, "Suppressed").nth(1).waitFor();
 
-  await click("Stop email to this address");
+  await stage.choose("More actions", "Stop email to this address");
   await dialog.getByText(/Email to n…@example.com will stop. Still sent: .*codes/i).waitFor();
   await checkScreen(stage, "stop-email");
   await confirm("ticket 4");
@@ -327,7 +327,8 @@ async function stopsEmailToAnUnknownAddress(stage) {
   await click("Preferences");
   await sees("This address has no preferences");
   assert.equal(await page.getByRole("button", { name: /^(Change|Set quiet hours)$/ }).count(), 0);
-  await act("Stop email to this address", "ticket 5");
+  await stage.choose("More actions", "Stop email to this address");
+  await stage.confirm("ticket 5");
   await rowOf(stage, /p…@example.com Unsubscribe/).waitFor();
   await stage.picture("unknown-address");
   const id = await send({ class: "marketing", to: { email }, content: { subject: "Sale", text: "Sale" } });
@@ -335,7 +336,7 @@ async function stopsEmailToAnUnknownAddress(stage) {
 
   await open("suppressions");
   await enter("Whole email address", email);
-  await click("Stop email to this address");
+  await stage.choose("More actions", "Stop email to this address");
   await dialogOf(stage).getByText("is already stopped").waitFor();
   await press(dialogOf(stage), "Cancel");
   assert(await page.getByRole("button", { name: "Add suppression" }).isDisabled());

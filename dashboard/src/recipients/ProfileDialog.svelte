@@ -1,10 +1,7 @@
-<!-- Opens the dialog that corrects a stored profile, or adds one. Without `id`, the dialog asks for it. -->
+<!-- The dialog that corrects a stored profile, or adds one. Without `id`, the dialog asks for it. -->
 <script lang="ts">
-  import Pencil from "@lucide/svelte/icons/pencil";
-  import UserPlus from "@lucide/svelte/icons/user-plus";
   import { readRecipient, saveProfile, type Profile } from "../api/recipients";
   import { navigate } from "../shell/router.svelte";
-  import Button from "../ui/Button.svelte";
   import { confirmAction, type Confirmation } from "../ui/confirm.svelte";
   import Field from "../ui/Field.svelte";
   import SelectField from "../ui/SelectField.svelte";
@@ -20,7 +17,7 @@
   const label = $derived(profile ? "Edit profile" : id ? "Add profile" : "Add recipient");
   const zones = $derived([{ value: "", label: "Not set" }, ...new Set([...timeZones(), profile?.time_zone ?? "UTC"])]);
 
-  function open(): void {
+  export function open(): void {
     const before = toForm(profile);
     form = toForm(profile);
     newId = "";
@@ -59,16 +56,6 @@
   </div>
   <DataFields legend="Attributes" bind:rows={form.attributes} />
 {/snippet}
-
-<Button
-  permission="edit_profiles"
-  variant={id ? "secondary" : "primary"}
-  size={profile ? "sm" : "md"}
-  icon={profile ? Pencil : UserPlus}
-  onclick={open}
->
-  {label}
-</Button>
 
 <style>
   .pair {
