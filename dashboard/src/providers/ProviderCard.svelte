@@ -1,45 +1,51 @@
 <!-- One provider's state and figures, with its backlog while it has one. -->
 <script lang="ts">
-  import type { Snippet } from "svelte";
+  import type { Entry, Settings } from "../api/settings";
   import { live } from "../shell/live.svelte";
   import { link } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
+  import Actions from "../ui/Actions.svelte";
   import Badge from "../ui/Badge.svelte";
   import Callout from "../ui/Callout.svelte";
   import Card from "../ui/Card.svelte";
   import ChannelIcon from "../ui/ChannelIcon.svelte";
   import { channelLabel } from "../ui/channels";
-  import { confirmAction } from "../ui/confirm.svelte";
+  import { menuItemFor } from "../ui/confirm.svelte";
   import { capitalize, formatDuration, formatNumber, formatPercent, humanize, plural } from "../ui/format";
-  import Menu from "../ui/Menu.svelte";
   import Stat from "../ui/Stat.svelte";
   import Time from "../ui/Time.svelte";
   import type { MenuEntry } from "../ui/types";
-  import { recoveryActions, trafficActions } from "./actions";
+  import { acknowledge, recoveryActions, trafficActions } from "./actions";
   import Backlog from "./Backlog.svelte";
   import { confirmDivert, divertLabel } from "./divert";
   import DivertButton from "./DivertButton.svelte";
+  import ProviderSetup from "./ProviderSetup.svelte";
   import type { ProviderStatus } from "./status";
 
   interface Props {
     provider: ProviderStatus;
-    isConfigured: boolean;
+    /** Only an admin has these two. */
+    settings?: Settings;
+    entry?: Entry;
+    saved?: Entry;
     /** Why it sends nothing, for its badge. */
     inactive?: string;
-    children: Snippet;
   }
 
-  let { provider, isConfigured, inactive, children }: Props = $props();
+  let { provider, settings, entry, saved = $bindable(), inactive }: Props = $props();
+  let setup = $state<ProviderSetup>();
 
   const { name, channel, circuit, override, calls, accepted, rateLimit, meanLatencyMs, oldestDueMs } =
     $derived(provider);
-  const menuItems = $derived<MenuEntry[]>([
+  const isDown = $derived(!!circuit || provider.isFailing);
+  const isOutbox = $derived(!channel && (name === "outbox" || !!entry));
+  const kind = $derived(settings?.forms.find(({ kind }) => kind === entry?.values.kind)?.title);
+  const actionItems = $derived<MenuEntry[]>([
+    ...(setup?.setupItems() ?? []),
     !!divertLabel(provider) && { label: "Divert", permission: "operate", onselect: () => confirmDivert(provider) },
-    ...trafficActions(provider).map((action): MenuEntry => ({
-      label: action.label,
-      permission: "operate",
-      onselect: () => confirmAction(action),
-    })),
+    ...trafficActions(provider).map((action) => menuItemFor(action, "operate")),
+    isDown && menuItemFor(acknowledge(name), "operate"),
+    ...(setup?.removalItems() ?? []),
   ]);
 </script>
 
@@ -50,8 +56,8 @@
       <h2>{name}</h2>
       <small>
         {channel
-          ? channelLabel(channel)
-          : name === "outbox" || isConfigured
+          ? [...new Set([channelLabel(channel), kind ?? []].flat())].join(" · ")
+          : isOutbox
             ? "Test outbox, reaches nobody"
             : "No longer configured"}
       </small>
@@ -64,14 +70,12 @@
           Failing
         </Badge>{:else if inactive}<Badge tone="warning">
           {inactive}
-        </Badge>{:else if !provider.isPaused && (channel || isConfigured || name === "outbox")}<Badge tone="success">
-          Active
-        </Badge>{/if}
+        </Badge>{:else if !provider.isPaused && (channel || isOutbox)}<Badge tone="success">Active</Badge>{/if}
+      <Actions label="Actions for {name}" size="sm" items={actionItems} />
     </div>
-    <Menu label="Actions for {name}" items={menuItems} />
   </div>
 
-  {#if circuit || provider.isFailing}
+  {#if isDown}
     <Callout
       tone="danger"
       title={circuit ? capitalize(circuit.hint) : `The last ${plural(provider.failureStreak, "call")} failed`}
@@ -89,39 +93,33 @@
     </Callout>
   {/if}
 
-  {@render children()}
+  {#if settings && entry}<ProviderSetup bind:this={setup} {settings} {entry} bind:saved />{/if}
 
   <div class="stats">
     <Stat
       plain
       label="Accepted"
       value={formatPercent(accepted, calls)}
-      note="{formatNumber(accepted)} of {plural(calls, 'call')} in 15 min"
+      note={calls ? `${formatNumber(accepted)} of ${plural(calls, "call")}` : undefined}
     />
-    <Stat
-      plain
-      label="Mean latency"
-      value={meanLatencyMs === undefined ? "–" : formatDuration(meanLatencyMs)}
-      note="Last 15 min"
-    />
+    <Stat plain label="Mean latency" value={meanLatencyMs === undefined ? "–" : formatDuration(meanLatencyMs)} />
     <Stat
       plain
       label="Rate"
       value="{formatNumber(provider.callsPerSecond)}/s"
-      note={rateLimit ? `Limit ${formatNumber(rateLimit)}/s` : "No limit"}
+      note={rateLimit ? `Limit ${formatNumber(rateLimit)}/s` : undefined}
     />
     <Stat
       plain
       label="Waiting"
       value={formatNumber(provider.waiting)}
-      note={oldestDueMs ? `Oldest due for ${formatDuration(oldestDueMs)}` : "None are due"}
+      note={oldestDueMs ? `Oldest due for ${formatDuration(oldestDueMs)}` : undefined}
     />
     {#if provider.certificateExpiresAt}
       <Stat
         plain
-        label="Certificate"
+        label="Certificate expires in"
         value={formatDuration(provider.certificateExpiresAt - live.snapshot.now)}
-        note="Until it expires"
       />
     {/if}
   </div>
@@ -132,6 +130,7 @@
 <style>
   .top {
     display: flex;
+    flex-wrap: wrap;
     align-items: center;
     gap: 10px;
   }

@@ -12,6 +12,7 @@
   import { channelLabel, factsOf } from "../ui/channels";
   import CopyId from "../ui/CopyId.svelte";
   import { capitalize } from "../ui/format";
+  import type { MenuEntry } from "../ui/types";
   import { deleteProvider, isUnused, moveTo, placementOf, takeOutOfChannel } from "./routing";
   import { sendTest, type SentTest } from "./test-message";
   import TestResult from "./TestResult.svelte";
@@ -33,6 +34,7 @@
   const form = $derived(settings.forms.find(({ kind }) => kind === entry.values.kind));
   const placement = $derived(placementOf(settings, entry));
   const channelOrigin = $derived(placement?.channel.read_only_keys.providers);
+  const canChange = $derived(settings.editable && !entry.read_only);
   const canPlace = $derived(settings.editable && !channelOrigin);
   const takesReceipts = $derived(entry.channel === "email" || factsOf(entry.channel ?? "")?.usesPhone);
 
@@ -44,6 +46,22 @@
   }
 
   const onsent = (sent: SentTest) => ([checking, test] = [undefined, sent]);
+
+  export const setupItems = (): MenuEntry[] => [
+    !entry.problem && { label: "Send a test", button: "secondary", onselect: () => sendTest(entry, onsent) },
+    canChange && form && { label: "Edit", onselect: () => (isEditing = true) },
+    { label: "Check", onselect: check },
+    canPlace &&
+      placement &&
+      placement.index > 0 && { label: "Move up", onselect: () => moveTo(placement, placement.index - 1) },
+  ];
+
+  export const removalItems = (): MenuEntry[] => [
+    canPlace &&
+      placement &&
+      placement.index >= 0 && { label: "Take out of channel", onselect: () => takeOutOfChannel(placement) },
+    canChange && !!entry.etag && { label: "Delete", danger: true, onselect: () => deleteProvider(entry, placement) },
+  ];
 
   $effect(() => {
     if (saved?.name !== entry.name) return;
@@ -70,28 +88,23 @@
   {/if}
 
   <dl class="facts">
-    <dt>Kind</dt>
-    <dd>{form?.title ?? entry.values.kind}</dd>
     {#if entry.read_only}
       <dt>Set by</dt>
       <dd>{entry.read_only}, so it cannot be edited here</dd>
     {/if}
     {#if placement && placement.index >= 0}
-      {const { channel, order, index } = $derived(placement)}
+      {const { channel, order } = $derived(placement)}
       <dt>{channelLabel(channel.name)} uses</dt>
       <dd class="row">
         {order.join(", then ")}{channel.values.weights ? " (shared by weight)" : ""}
-        {#if canPlace}
-          {#if index > 0}<Button size="sm" onclick={() => moveTo(placement, index - 1)}>Move up</Button>{/if}
-          <Button size="sm" onclick={() => takeOutOfChannel(placement)}>Take out of channel</Button>
-        {:else if channelOrigin && channelOrigin !== entry.read_only}<small>Set by {channelOrigin}</small>{/if}
+        {#if channelOrigin && channelOrigin !== entry.read_only}<small>Set by {channelOrigin}</small>{/if}
       </dd>
     {/if}
     {#if entry.vapid_public_key}
       <dt>Public key</dt>
       <dd>
         <CopyId value={entry.vapid_public_key} label="the public key" />
-        <small class="note">
+        <small>
           Your pages subscribe with it. To register the subscription with a recipient’s token, their site must be among
           the <a href={link("general")}>allowed origins</a>.
         </small>
@@ -113,17 +126,6 @@
     {/if}
   </dl>
 
-  <div class="row">
-    {#if settings.editable && !entry.read_only && form}
-      <Button size="sm" onclick={() => (isEditing = true)}>Edit</Button>
-    {/if}
-    <Button size="sm" onclick={check}>Check</Button>
-    {#if !entry.problem}<Button size="sm" onclick={() => sendTest(entry, onsent)}>Send a test</Button>{/if}
-    {#if settings.editable && entry.etag && !entry.read_only}
-      <Button size="sm" variant="danger" onclick={() => deleteProvider(entry, placement)}>Delete</Button>
-    {/if}
-  </div>
-
   <div role="status">
     {#if test}{#key test}<TestResult {...test} />{/key}
     {:else if checking}
@@ -131,11 +133,6 @@
       {:then { ok, detail }}
         <Callout tone={ok ? "success" : "danger"} title={ok ? "The check passed" : "The check failed"}>
           {toSentence(detail)}
-          {#snippet actions()}
-            {#if ok}<Button size="sm" variant="primary" onclick={() => sendTest(entry, onsent)}>
-                Send a test now
-              </Button>{/if}
-          {/snippet}
         </Callout>
       {:catch error}<Callout tone="danger" title="The check could not be run">{toApiError(error).message}</Callout>
       {/await}
@@ -157,9 +154,6 @@
 <style>
   .facts {
     align-items: center;
-  }
-  .note {
-    display: block;
   }
   /* Stays in the page, so that screen readers announce what appears in it. */
   [role="status"]:not(:has(*)) {

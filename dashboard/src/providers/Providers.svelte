@@ -14,7 +14,6 @@
   import { Resource } from "../ui/resource.svelte";
   import AddProvider from "./AddProvider.svelte";
   import ProviderCard from "./ProviderCard.svelte";
-  import ProviderSetup from "./ProviderSetup.svelte";
   import { isUnused, placementOf } from "./routing";
   import { providerStatuses } from "./status";
 
@@ -37,7 +36,11 @@
   let saved = $state.raw<Entry>();
 </script>
 
-<PageHeader description="Live figures for all tenants.{can('administer') ? '' : ' An admin sets providers up.'}">
+<PageHeader
+  description="Figures cover the last 15 minutes, in all tenants.{can('administer')
+    ? ''
+    : ' An admin sets providers up.'}"
+>
   {#snippet actions()}
     {#if settings?.editable}
       <Button variant="primary" icon={Plus} onclick={() => startAdding("providers")}>Add provider</Button>
@@ -55,11 +58,11 @@
       ...provider,
       channel: provider.channel ?? placement?.channel.name ?? backupChannels.get(provider.name),
     }}
-    isConfigured={!!entry}
+    {settings}
+    {entry}
+    bind:saved
     inactive={entry?.problem ? "Invalid" : isIdle ? "Not in use" : undefined}
-  >
-    {#if settings && entry}<ProviderSetup {settings} {entry} bind:saved />{/if}
-  </ProviderCard>
+  />
 {:else}
   <EmptyState icon={Plug} title="No providers yet">
     {#if settings && !fallsBackToOutbox(settings)}Until one is added, live messages are refused.

@@ -40,13 +40,14 @@ export const recoveryActions = ({ name }: ProviderStatus): Action[] => [
     label: "Reload credentials",
     description: `If its key is in a file, correct that first. ${RELOAD.description}`,
   },
-  {
-    label: "Acknowledge",
-    description: "Your reason is shown on the overview as a note for other operators.",
-    run: (confirmation) =>
-      request("POST", "/admin/api/notes", { ...confirmation, body: { why: `${name}: ${confirmation.why}` } }),
-  },
 ];
+
+export const acknowledge = (name: string): Action => ({
+  label: "Acknowledge",
+  description: "Your reason is shown on the overview as a note for other operators.",
+  run: (confirmation) =>
+    request("POST", "/admin/api/notes", { ...confirmation, body: { why: `${name}: ${confirmation.why}` } }),
+});
 
 export function trafficActions(provider: ProviderStatus): Action[] {
   const { name, isPaused, waiting } = provider;

@@ -55,7 +55,7 @@ async function connectsTheMailServer(admin) {
 }
 
 async function getsATestEmail({ field, submit, click, sees }) {
-  await click("Send a test now");
+  await click("Send a test");
   assert.equal(await field("Email address").inputValue(), ADMIN);
   await field("Email address").fill("nobody@example.com");
   await submit("Send a test");
@@ -216,7 +216,7 @@ async function getsATestAlert(admin) {
 }
 
 async function replacesTheProvider(admin) {
-  const { url, dialog, button, field, submit, rejects, card, command, open, sees } = admin;
+  const { url, dialog, button, field, submit, rejects, card, command, choose, open, sees } = admin;
   const backup = card("smtp-2");
   await command("Add provider");
   await button(dialog, "SMTP").click();
@@ -228,22 +228,23 @@ async function replacesTheProvider(admin) {
   await backup.getByText("The check failed").waitFor();
   await backup.getByText("No channel uses this provider").waitFor();
   await backup.getByText(`${url}/v1/receipts/smtp-2`).waitFor();
+  assert.deepEqual(await card("smtp").getByRole("button").filter({ hasText: /\w/ }).allInnerTexts(), ["Send a test"]);
   await checkScreen(admin, "providers-added");
 
-  await button(backup, "Edit").click();
+  await choose("Actions for smtp-2", "Edit");
   await field("URL").fill(SMTP_URL);
   await rejects("Password", /given again/);
   await dialog.getByLabel("Remove the saved secret").check();
   await submit();
   await backup.getByText("The check passed").waitFor();
   await button(backup, "Add to Email").click();
-  await button(backup, "Move up").click();
+  await choose("Actions for smtp-2", "Move up");
   await card("smtp").getByText("smtp-2, then smtp").waitFor();
 
-  await button(card("smtp"), "Take out of channel").click();
+  await choose("Actions for smtp", "Take out of channel");
   await submit("Take out of channel");
   await card("smtp").getByText("No channel uses this provider").waitFor();
-  await button(backup, "Delete").click();
+  await choose("Actions for smtp-2", "Delete");
   await dialog.getByText("its messages then are refused").waitFor();
   await submit("Delete provider");
   await card("smtp").getByText("Email has no provider").waitFor();

@@ -64,7 +64,7 @@ async function addsWebPush(admin) {
   await crypto.subtle.importKey("raw", Buffer.from(key, "base64url"), algorithm, false, ["verify"]);
   await checkScreen(admin, "web-push-added");
 
-  await button(card("web_push"), "Edit").click();
+  await admin.choose("Actions for web_push", "Edit");
   await field("Subject").fill("mailto:push@shop.example");
   await dialog.getByLabel("Remove the saved secret").check();
   await button(dialog, "Save").click();
@@ -114,7 +114,7 @@ async function followsTheCountriesHint(admin, server) {
   await button(dialog, "More settings").click();
   await field("URL").fill(`http://${server}`);
   await submit();
-  await button(card("twilio"), "Edit").click();
+  await admin.choose("Actions for twilio", "Edit");
   assert.equal(await field("Countries").inputValue(), "*");
   await submit("Cancel");
 }

@@ -319,7 +319,7 @@ async function stopsMarketingButNotLoginCodes(stage) {
 }
 
 async function stopsEmailToAnUnknownAddress(stage) {
-  const { page, api, send, open, enter, click, act, sees } = stage;
+  const { page, api, send, open, enter, click, sees } = stage;
   const email = "pia@example.com";
   await open("recipients");
   await enter("Search recipients", email);
@@ -336,7 +336,7 @@ async function stopsEmailToAnUnknownAddress(stage) {
 
   await open("suppressions");
   await enter("Whole email address", email);
-  await stage.choose("More actions", "Stop email to this address");
+  await click("Stop email to this address");
   await dialogOf(stage).getByText("is already stopped").waitFor();
   await press(dialogOf(stage), "Cancel");
   assert(await page.getByRole("button", { name: "Add suppression" }).isDisabled());
