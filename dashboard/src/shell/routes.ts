@@ -29,6 +29,8 @@ export interface Route {
   /** The tab's label and the browser's title. */
   title: string;
   section: SectionName;
+  /** In a section with many pages, the groups are the tabs, and their pages are below them. */
+  group?: string;
   load: () => Promise<{ default: Component }>;
   /** The tab that this screen belongs to. A route without a parent is a tab itself. */
   parent?: string;
@@ -42,6 +44,9 @@ export interface Route {
 
 const section = (section: SectionName, routes: Omit<Route, "section">[]): Route[] =>
   routes.map((route) => ({ ...route, section }));
+
+const settings = (group: string, permission: Permission, routes: Omit<Route, "section">[]): Route[] =>
+  section("Settings", routes).map((route) => ({ ...route, group, permission }));
 
 export const ROUTES: Route[] = [
   ...section("Overview", [
@@ -223,50 +228,38 @@ export const ROUTES: Route[] = [
     },
     { name: "endpoints", title: "Webhook endpoints", load: () => import("../providers/Endpoints.svelte") },
   ]),
-  ...section("Settings", [
+  ...settings("Setup", "administer", [
     {
       name: "general",
       title: "General",
       keywords: "public url cors origins environments staging outbox fallback",
-      permission: "administer",
       load: () => import("../configuration/General.svelte"),
     },
     {
       name: "senders",
       title: "Sender domains",
       keywords: "dkim dmarc dns",
-      permission: "administer",
       load: () => import("../configuration/Senders.svelte"),
     },
     {
       name: "classes",
       title: "Classes",
       keywords: "tracking opens clicks frequency caps",
-      permission: "administer",
       load: () => import("../configuration/Classes.svelte"),
     },
     {
       name: "alerts",
       title: "Alerts",
       keywords: "on call outage monitoring",
-      permission: "administer",
       load: () => import("../configuration/Alerts.svelte"),
     },
-    {
-      name: "users",
-      title: "Users",
-      keywords: "team roles access",
-      permission: "administer",
-      load: () => import("../settings/Users.svelte"),
-    },
-    {
-      name: "api-keys",
-      title: "API keys",
-      keywords: "tokens",
-      permission: "administer",
-      load: () => import("../settings/ApiKeys.svelte"),
-    },
-    { name: "audit", title: "Audit log", permission: "administer", load: () => import("../settings/Audit.svelte") },
+  ]),
+  ...settings("Access", "administer", [
+    { name: "api-keys", title: "API keys", keywords: "tokens", load: () => import("../settings/ApiKeys.svelte") },
+    { name: "users", title: "Users", keywords: "team roles access", load: () => import("../settings/Users.svelte") },
+    { name: "audit", title: "Audit log", load: () => import("../settings/Audit.svelte") },
+  ]),
+  ...settings("System", "look", [
     {
       name: "nodes",
       title: "Nodes and store",

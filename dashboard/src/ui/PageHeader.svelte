@@ -18,12 +18,20 @@
 
   let { title, description, back, badges, actions }: Props = $props();
 
-  const { section, name, parent } = $derived(router.route);
+  const { section, group, name, parent } = $derived(router.route);
+  const pagesByGroup = $derived(Map.groupBy(tabsOf(section), (page) => page.group));
+  const groups = $derived(
+    [...pagesByGroup].map(([label = "", [first]]) => ({
+      label,
+      href: link(first?.name ?? ""),
+      isCurrent: label === group,
+    })),
+  );
   const tabs = $derived(
-    tabsOf(section).map((tab) => ({
-      label: tab.title,
-      href: link(tab.name),
-      isCurrent: tab.name === (parent ?? name),
+    (pagesByGroup.get(group) ?? []).map((page) => ({
+      label: page.title,
+      href: link(page.name),
+      isCurrent: page.name === (parent ?? name),
     })),
   );
 </script>
@@ -37,7 +45,8 @@
     </div>
     {#if actions}<div class="row">{@render actions()}</div>{/if}
   </div>
-  {#if !back && tabs.length > 1}<Tabs label="{section} pages" {tabs} />{/if}
+  {#if groups.length > 1}<Tabs label="{section} groups" tabs={groups} />{/if}
+  {#if !back && tabs.length > 1}<Tabs label="{section} pages" {tabs} look={groups.length > 1 ? "pills" : "tabs"} />{/if}
   {#if description}<p class="muted">{description}</p>{/if}
 </div>
 
@@ -46,7 +55,7 @@
     display: grid;
     grid-template-columns: minmax(0, 1fr);
     gap: 6px;
-    > :global(nav + p) {
+    > :global(nav + :is(p, nav)) {
       margin-top: 10px;
     }
   }

@@ -102,6 +102,15 @@ async function keysAreCreatedShownOnceAndRevoked(stage) {
   await page.getByRole("row", { name: /Checkout.* Revoked/ }).waitFor();
 }
 
+async function settingsAreGrouped({ page, open, click }) {
+  const linksOf = (name) => page.getByRole("navigation", { name }).getByRole("link").allInnerTexts();
+  await open("general");
+  assert.deepEqual(await linksOf("Settings groups"), ["Setup", "Access", "System"]);
+  await click("Access");
+  await page.getByRole("button", { name: "Create API key" }).first().waitFor();
+  assert.deepEqual(await linksOf("Settings pages"), ["API keys", "Users", "Audit log"]);
+}
+
 async function themeIsRemembered({ page, choose, loaded }) {
   await choose("Account", "Dark theme");
   await page.reload();
@@ -143,6 +152,7 @@ require("./stage.cjs")(async (stage) => {
   await releasedLinksStillWork(stage);
   await keyboardReachesEverything(stage);
   await keysAreCreatedShownOnceAndRevoked(stage);
+  await settingsAreGrouped(stage);
   await themeIsRemembered(stage);
   await phoneHasAMenu(stage);
   await viewerSeesOnlyWhatTheRoleAllows(stage);

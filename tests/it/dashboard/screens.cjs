@@ -62,8 +62,12 @@ require("./stage.cjs")(async (stage) => {
   assert.equal(sections.length, 8);
   for (const section of sections) {
     await visit(stage, section);
-    const tabs = await screensLinkedFrom(page.getByRole("navigation", { name: / pages$/ }));
-    for (const tab of tabs.slice(1)) await visit(stage, tab);
+    const groups = await screensLinkedFrom(page.getByRole("navigation", { name: / groups$/ }));
+    for (const first of groups.length ? groups : [section]) {
+      if (first !== section) await visit(stage, first);
+      const tabs = await screensLinkedFrom(page.getByRole("navigation", { name: / pages$/ }));
+      for (const tab of tabs.slice(1)) await visit(stage, tab);
+    }
   }
 
   await visitLockedSettings(stage);

@@ -174,7 +174,7 @@
 {#if draft.conflict}<Conflict {draft} theirs={draft.conflict} />{/if}
 
 <div class="row spread">
-  <Segmented label="View" options={VIEWS} bind:value={() => view, selectView} />
+  <Segmented label="View" look="tabs" options={VIEWS} bind:value={() => view, selectView} />
   {#if isEditing}
     <div class="row pickers">
       <label>

@@ -100,7 +100,7 @@
 {#if draft.conflict}<Conflict {draft} conflict={draft.conflict} />{/if}
 
 <div class="row spread">
-  <Segmented label="View" options={VIEWS} bind:value={view} />
+  <Segmented label="View" look="tabs" options={VIEWS} bind:value={view} />
   <div class="row">
     {#if copy.problems.length}<Button size="sm" variant="danger" onclick={showProblem}>
         {plural(copy.problems.length, "problem")}
