@@ -19,10 +19,11 @@
   import PeopleFound from "./PeopleFound.svelte";
   import SearchForm from "./SearchForm.svelte";
 
-  /** The palette leaves the focus on the page's body, far from the results. */
+  /** Without results, the search field gets the focus. It stays wherever the user has put it meanwhile. */
   function focusFirstResult(marker: HTMLElement) {
     const main = marker.closest("main");
-    if (!main?.contains(document.activeElement)) main?.querySelector<HTMLElement>("tbody a")?.focus();
+    if (document.activeElement !== main && main?.contains(document.activeElement)) return;
+    (main?.querySelector<HTMLElement>("tbody a") ?? main?.querySelector("input"))?.focus();
   }
 </script>
 

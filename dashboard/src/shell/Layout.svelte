@@ -9,6 +9,7 @@
   import Skeleton from "../ui/Skeleton.svelte";
   import Toaster from "../ui/Toaster.svelte";
   import { loadSession } from "./account";
+  import { recoverFocus } from "./focus";
   import Health from "./Health.svelte";
   import { live } from "./live.svelte";
   import Logo from "./Logo.svelte";
@@ -50,7 +51,7 @@
     </div>
     <div class="sidebar"><Sidebar /></div>
   </header>
-  <main bind:this={main} tabindex="-1" data-screen={router.key}>
+  <main bind:this={main} tabindex="-1" data-screen={router.key} {@attach recoverFocus}>
     <div class="stack page">
       {#if live.isStale}
         <Callout tone="danger" alert>This server is not responding, so what you see may be out of date.</Callout>

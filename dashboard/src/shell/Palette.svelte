@@ -29,7 +29,10 @@
     close();
     // The focus returns to the page first, so that a dialog that the command opens keeps it.
     await tick();
+    const before = location.hash;
     command();
+    if (location.hash !== before || document.activeElement === document.body)
+      document.querySelector("main")?.focus({ preventScroll: true });
   }
 
   /** Handles Enter from the state rather than from the list, which lags behind fast typing. */

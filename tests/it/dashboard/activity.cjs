@@ -152,6 +152,7 @@ async function showsARecipient(stage) {
   }
   await act("Remove");
   await page.getByText("Suppressed addresses").waitFor({ state: "detached" });
+  await page.locator("main:focus").waitFor();
   await page.reload();
   await page.getByRole("region", { name: "Profile" }).getByText("kim@example.com").waitFor();
 }

@@ -28,6 +28,7 @@ async function findsHer(stage) {
   await page.getByRole("link", { name: "Grace Hopper" }).waitFor();
   await find("grace.hopper@exm");
   await sees("Your role finds an address or a phone number only if you enter all of it");
+  await page.locator("main input:focus").waitFor();
 
   await page.keyboard.press("Control+k");
   await page.getByRole("combobox").fill("hop");
@@ -35,6 +36,7 @@ async function findsHer(stage) {
   await stage.picture("palette-people");
   await page.getByRole("option", { name: "Grace Hopper" }).click();
   await page.getByRole("heading", { name: "Grace Hopper" }).waitFor();
+  await page.locator("main:focus").waitFor();
   assert.deepEqual(statuses, []);
   assert.doesNotMatch(page.url(), /u1091|grace/i);
   return page.url();
