@@ -9,6 +9,7 @@
   import Skeleton from "../ui/Skeleton.svelte";
   import Toaster from "../ui/Toaster.svelte";
   import { loadSession } from "./account";
+  import Environment from "./Environment.svelte";
   import { recoverFocus } from "./focus";
   import Health from "./Health.svelte";
   import { live } from "./live.svelte";
@@ -38,6 +39,7 @@
     <div class="top">
       <a class="brand" href={link("overview")}><Logo />Belfry</a>
       <div class="phone-controls">
+        <Environment />
         <Health />
         <Button variant="ghost" icon={Search} aria-label="Search" onclick={() => (overlays.palette = true)} />
         <Button

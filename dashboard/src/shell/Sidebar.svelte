@@ -10,9 +10,11 @@
   import Moon from "@lucide/svelte/icons/moon";
   import Search from "@lucide/svelte/icons/search";
   import Sun from "@lucide/svelte/icons/sun";
+  import Avatar from "../ui/Avatar.svelte";
   import { capitalize } from "../ui/format";
   import type { MenuEntry } from "../ui/types";
   import { changePassword, signOut } from "./account";
+  import Environment from "./Environment.svelte";
   import Health from "./Health.svelte";
   import LazyMenu from "./LazyMenu.svelte";
   import { overlays } from "./overlays.svelte";
@@ -59,9 +61,7 @@
       <button {...props} class="item owner">
         <span class="sr-only">Tenant and environment:</span>
         <span class="truncate">{router.tenant}</span>
-        <span class="environment truncate" data-tone={router.environment === "live" ? "success" : "warning"}>
-          {router.environment}
-        </span>
+        <Environment />
         <ChevronsUpDown size={14} />
       </button>
     {/snippet}
@@ -96,7 +96,7 @@
       {#snippet trigger(props)}
         <button {...props} class="item user">
           <span class="sr-only">Account:</span>
-          <span class="avatar" aria-hidden="true">{[...(session.user?.name ?? "")][0]}</span>
+          <Avatar name={session.user?.name ?? ""} />
           <span class="name">
             <span class="truncate">{session.user?.name}</span><small>{roleLabel(session.user?.role ?? "")}</small>
           </span>
@@ -156,16 +156,6 @@
       color: var(--muted);
     }
   }
-  .environment {
-    flex: none;
-    max-width: 45%;
-    padding: 0 6px;
-    border-radius: 5px;
-    background: var(--tone-bg);
-    color: var(--tone);
-    font-size: 11px;
-    line-height: 18px;
-  }
   .search span {
     flex: 1;
   }
@@ -176,19 +166,6 @@
   }
   .user {
     padding: 5px 6px;
-  }
-  .avatar {
-    display: grid;
-    flex: none;
-    place-items: center;
-    width: 28px;
-    height: 28px;
-    border-radius: 50%;
-    background: color-mix(in srgb, var(--accent) 14%, var(--surface));
-    color: var(--accent);
-    font-size: var(--text-xs);
-    font-weight: 600;
-    text-transform: uppercase;
   }
   .name {
     display: grid;

@@ -29,6 +29,7 @@
     gap: 8px;
     min-height: 28px;
     font-size: var(--text-sm);
+    text-align: start;
     &:disabled {
       opacity: 0.6;
       cursor: default;
@@ -39,6 +40,7 @@
   }
   .track {
     display: flex;
+    flex: none;
     width: 30px;
     padding: 2px;
     border-radius: 9px;

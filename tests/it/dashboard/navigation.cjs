@@ -119,10 +119,13 @@ async function themeIsRemembered({ page, choose, loaded }) {
   await choose("Account", "System theme");
 }
 
-async function phoneHasAMenu({ page, picture }) {
+async function phoneHasAMenu({ page, open, picture }) {
   const sections = page.getByRole("navigation", { name: "Sections" });
   await page.setViewportSize({ width: 390, height: 800 });
   await sections.waitFor({ state: "hidden" });
+  await open("general");
+  await page.getByRole("banner").getByText("live", { exact: true }).filter({ visible: true }).waitFor();
+  assert.equal((await page.getByRole("switch").first().locator(".track").boundingBox()).width, 30);
   await page.getByRole("button", { name: "Menu", exact: true }).click();
   await picture("phone-menu");
   await sections.getByRole("link", { name: "Providers" }).click();
