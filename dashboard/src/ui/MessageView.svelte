@@ -24,6 +24,7 @@
   import Callout from "./Callout.svelte";
   import Disclosure from "./Disclosure.svelte";
   import { frameSource } from "./email-images";
+  import EmailFrame, { ownLayout } from "./EmailFrame.svelte";
   import { plural } from "./format";
   import LoadImages from "./LoadImages.svelte";
   import Segmented from "./Segmented.svelte";
@@ -33,7 +34,7 @@
   let { message }: { message: RenderedMessage } = $props();
   /** The email whose images the user has asked for. */
   let loadedHtml = $state<string>();
-  let width = $state("Desktop");
+  let layout = $state(ownLayout());
 
   function bannerOf(payload: string): { title?: string; body?: string } {
     const push = JSON.parse(payload);
@@ -57,14 +58,11 @@
     </dl>
     {#if message.html}
       {const html = $derived(message.html ?? "")}
-      <LoadImages {html} bind:isLoaded={() => loadedHtml === html, () => (loadedHtml = html)} />
-      <div class="widths"><Segmented label="Width" options={["Desktop", "Phone"]} bind:value={width} /></div>
-      {#key loadedHtml}<iframe
-          class={{ phone: width === "Phone" }}
-          sandbox=""
-          title="Email"
-          srcdoc={frameSource(html, loadedHtml === html)}
-        ></iframe>{/key}
+      <div class="row spread">
+        <Segmented label="Width" options={["Desktop", "Phone"]} bind:value={layout} />
+        <LoadImages {html} bind:isLoaded={() => loadedHtml === html, () => (loadedHtml = html)} />
+      </div>
+      <EmailFrame title="Email" source={frameSource(html, loadedHtml === html)} {layout} />
       <Disclosure label="Plain text"><pre>{message.text}</pre></Disclosure>
     {:else}<pre>{message.text}</pre>{/if}
   {:else if message.kind === "whatsapp" && message.payload}<WhatsAppMessage payload={message.payload} />
@@ -81,22 +79,6 @@
 </div>
 
 <style>
-  iframe {
-    width: 100%;
-    height: 480px;
-    border: 1px solid var(--border);
-    border-radius: var(--radius);
-    background: #fff;
-  }
-  .phone {
-    max-width: 375px;
-  }
-  .widths {
-    display: flex;
-    @media (max-width: 480px) {
-      display: none;
-    }
-  }
   .banner,
   .bubble {
     max-width: 340px;

@@ -26,6 +26,7 @@ async function schedules(stage) {
   await sees("Spring news was scheduled");
   await sees("Hello G…");
   await sees("they subscribe to the topic “readers”");
+  assert.equal(await page.locator("iframe").evaluate((frame) => frame.clientWidth), 680, "a desktop's width");
   await checkScreen(stage, "broadcast-scheduled");
 }
 
@@ -42,7 +43,7 @@ async function loadsPicturesOnRequest({ page, click, until }) {
   await page.frames()[1].waitForLoadState();
   assert.deepEqual(requests, []);
   await click("Load images");
-  await until("the picture has its size", async () => (await picture.boundingBox())?.height === 200);
+  await until("the picture has its size", () => picture.evaluate((image) => image.naturalHeight === 200));
   assert.deepEqual(requests.toSorted(), [
     [PICTURE.replace("chair", "background"), undefined],
     [PICTURE, undefined],
