@@ -34,6 +34,9 @@ async function writesTheEmail({
   await open("workflows");
   await choose(/default.*live/, "default/staging");
   await create("onboarding", "Empty");
+  await press("Publish");
+  await page.getByText("Add a step first.").waitFor();
+  assert.equal(await page.locator(".notice").count(), 0);
   await add("at the end", "Send a message", "hello");
   await page.getByRole("region", { name: "Settings" }).getByText("Choose a template.").waitFor();
   await press("New template");

@@ -31,9 +31,10 @@
 
   async function isReady(): Promise<boolean> {
     if (!(await draft.refresh())) return false;
-    if (!copy.problems.length && !copy.invalidJson) return true;
+    const hasProblems = copy.problems.length > 0 || copy.invalidJson;
+    if (!hasProblems && copy.definition.steps.length) return true;
     onproblem();
-    toast("Fix the problems first.", "danger");
+    toast(hasProblems ? "Fix the problems first." : "Add a step first.", "danger");
     return false;
   }
 
