@@ -67,7 +67,9 @@
             </div>
           </td>
           <td>
-            {#if isPaused(source)}<Badge tone="warning">Paused</Badge>{/if}
+            {#if isPaused(source)}<Badge tone="warning">Paused</Badge>{:else if source.isRevoked}<Badge>
+                Revoked
+              </Badge>{/if}
           </td>
           <td>
             <Button

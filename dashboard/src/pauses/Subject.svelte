@@ -31,7 +31,11 @@
   <span class="icon"><Icon size={15} /></span>
   <div>
     <b title={label === name ? undefined : name}>{label}</b>
-    <small>{[what !== "all" && kindLabel({ what, name }), note].filter(Boolean).join(" · ")}</small>
+    <small>
+      {[what !== "all" && kindLabel({ what, name }), what === "key" && label !== name && name, note]
+        .filter(Boolean)
+        .join(" · ")}
+    </small>
   </div>
 </div>
 

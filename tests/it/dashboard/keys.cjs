@@ -71,6 +71,14 @@ async function rollsTheKey(stage, oldSecret) {
   await page.getByRole("row", { name: /Checkout.* Expired/ }).waitFor();
   const statuses = [oldSecret, await shownSecret(page)].map((secret) => sendWith(stage, secret, "rolled", SHIPPED));
   assert.deepEqual((await Promise.all(statuses)).map(({ status }) => status), [401, 202]);
+  await open("pauses");
+  const rows = page.getByRole("row", { name: /^Checkout API key · key_/ });
+  await rows.nth(1).waitFor();
+  const [oldId] = (await rows.first().innerText()).match(/key_\w+/);
+  await stage.api("DELETE", `/v1/keys/${oldId}`);
+  await page.reload();
+  await rows.filter({ hasText: oldId }).getByText("Revoked").waitFor();
+  assert.equal(await rows.getByText("Revoked").count(), 1);
   await open("audit");
   await stage.sees("Rolled API key Checkout");
 }
