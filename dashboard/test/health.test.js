@@ -33,7 +33,24 @@ const issuesOf = (changes) => healthIssues({ ...HEALTHY, ...changes }).map(({ to
 
 test("a few failures among many messages are not an issue", () => {
   assert.deepEqual(issuesOf({ recent: { "end/accepted": 1000, "end/failed": 3 } }), []);
-  assert.deepEqual(issuesOf({ recent: { "end/accepted": 10, "end/failed": 3 } }), ["warning activity/failed"]);
+  assert.deepEqual(issuesOf({ recent: { "end/accepted": 10, "end/failed": 3 } }), ["warning dead-letters"]);
+});
+
+test("failed and expired messages lead to where they can be redriven, and bounces to the activity", () => {
+  const issues = healthIssues({ ...HEALTHY, recent: { "end/failed": 4, "end/bounced": 4, "end/expired": 4 } });
+  assert.deepEqual(
+    issues.map(({ to, query }) => [to.join("/"), query?.kind]),
+    [
+      ["dead-letters", "delivery"],
+      ["activity/bounced", undefined],
+      ["dead-letters", "expired"],
+    ],
+  );
+});
+
+test("an outage does not mention waiting messages if there are none", () => {
+  const nodes = [{ ...NODE, circuits: [{ provider: "mail", hint: "it is unreachable" }] }];
+  assert.equal(healthIssues({ ...HEALTHY, nodes })[0].text, "Provider mail is stopped: it is unreachable.");
 });
 
 test("urgent issues come first, and an open circuit hides the backlog that it causes", () => {

@@ -9,7 +9,8 @@
   import { retryNow } from "../providers/actions";
   import DivertButton from "../providers/DivertButton.svelte";
   import { live } from "../shell/live.svelte";
-  import { link } from "../shell/router.svelte";
+  import { formatHash } from "../shell/location";
+  import { router } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
@@ -36,9 +37,9 @@
 
 {#if issues.length}
   <ul aria-label="Needs attention">
-    {#each issues as { tone, text, to, outage }, index (index)}
+    {#each issues as { tone, text, to, query, outage }, index (index)}
       <li data-row data-tone={tone}>
-        <a href={link(...to)}>
+        <a href={formatHash(router.owner, to, query)}>
           {#if tone === "danger"}<CircleAlert size={16} />{:else}<TriangleAlert size={16} />{/if}
           <span><span class="sr-only">{tone === "danger" ? "Urgent:" : "Warning:"}</span> {text}</span>
           <ChevronRight size={15} />

@@ -11,6 +11,7 @@ export interface HealthIssue {
   text: string;
   /** The arguments of `link` for the screen that helps. */
   to: [string, ...string[]];
+  query?: Record<string, string>;
   /** The provider, if the issue is that it is down. */
   outage?: ProviderStatus;
 }
@@ -21,6 +22,8 @@ const MAX_NAMED_PAUSES = 3;
 /** Failures and rejections are reported once they are this share of all. */
 const NOTABLE_SHARE = 0.05;
 const BAD_ENDINGS = { failed: "failed", bounced: "bounced", expired: "expired", unknown: "had an unknown outcome" };
+/** The endings that can be redriven. */
+const DEAD_LETTER_KINDS: Record<string, string> = { failed: "delivery", expired: "expired" };
 
 const danger = (text: string, ...to: HealthIssue["to"]): HealthIssue => ({ tone: "danger", text, to });
 const warning = (text: string, ...to: HealthIssue["to"]): HealthIssue => ({ tone: "warning", text, to });
@@ -85,7 +88,8 @@ function outageOf(provider: ProviderStatus): HealthIssue | undefined {
   // The failures of these channels may be those of a single customer's URL.
   const isWhole = circuit ? !circuit.service : !!channel && !["webhook", "chat"].includes(channel);
   const since = circuit?.since ? ` It stopped on ${formatTime(circuit.since)}.` : "";
-  const text = `Provider ${name} is ${state}. ${plural(waiting, "message is", "messages are")} waiting.${since}`;
+  const backlog = waiting ? ` ${plural(waiting, "message is", "messages are")} waiting.` : "";
+  const text = `Provider ${name} is ${state}.${backlog}${since}`;
   const isHandled = override.diverted && !waiting;
   return { ...(isWhole && !isHandled ? danger : warning)(text, "providers"), outage: provider };
 }
@@ -125,7 +129,9 @@ function* trafficIssues({ recent, parked }: Snapshot) {
   for (const [state, verb] of Object.entries(BAD_ENDINGS)) {
     const count = sumCounters(recent, `end/${state}`);
     if (count >= 3 && count >= sumCounters(recent, "end") * NOTABLE_SHARE) {
-      yield warning(`${formatNumber(count)} messages ${verb} in the last 15 minutes.`, "activity", state);
+      const text = `${formatNumber(count)} messages ${verb} in the last 15 minutes.`;
+      const kind = DEAD_LETTER_KINDS[state];
+      yield kind ? { ...warning(text, "dead-letters"), query: { kind } } : warning(text, "activity", state);
     }
   }
   const refused = sumCounters(recent, "refused");
