@@ -1,22 +1,28 @@
 <!-- The totals and charts of one period, for all messages or for one channel, provider or template. -->
 <script lang="ts">
   import X from "@lucide/svelte/icons/x";
+  import { listClasses } from "../api/categories";
   import type { Mark } from "../api/history";
-  import type { Outcomes } from "../api/outcomes";
+  import type { Outcome, Outcomes } from "../api/outcomes";
   import { router, withQuery } from "../shell/router.svelte";
   import Button from "../ui/Button.svelte";
   import Callout from "../ui/Callout.svelte";
   import Card from "../ui/Card.svelte";
   import { formatNumber } from "../ui/format";
+  import { Resource } from "../ui/resource.svelte";
   import Stat from "../ui/Stat.svelte";
   import TimeChart from "../ui/TimeChart.svelte";
   import Breakdown from "./Breakdown.svelte";
-  import { DIMENSIONS, formatLatency, formatOutcomeRate, groupLabel, OUTCOMES } from "./labels";
+  import { DIMENSIONS, formatLatency, formatRate, groupLabel, OUTCOMES } from "./labels";
   import Waiting from "./Waiting.svelte";
 
   let { outcomes, marks }: { outcomes: Outcomes; marks: Mark[] } = $props();
 
-  const NOTES: Record<string, string> = { sent: "To a provider or the outbox", failed: "Could not be sent" };
+  const MEANINGS: Record<string, string> = {
+    sent: "To a provider or the outbox",
+    delivered: "Confirmed by a receipt, a read, an open or a click, or stored in an inbox",
+    failed: "Could not be sent",
+  };
 
   const dimension = $derived(DIMENSIONS.find(({ value }) => value === router.query.by)?.value ?? "channels");
   const filter = $derived(
@@ -28,6 +34,20 @@
   );
   const group = $derived(filter?.group ?? outcomes.all);
   const { totals } = $derived(group);
+  const choices = new Resource(listClasses);
+  /** Without receipts, only opens and inboxes confirm a delivery, and their share would look like a loss. */
+  const lacksReceipts = $derived(
+    totals.delivered < totals.sent &&
+      outcomes.channels.some(
+        ({ name, totals }) => totals.delivered < totals.sent && !choices.value?.confirmed_channels?.includes(name),
+      ),
+  );
+  function noteOf(outcome: Outcome): string | undefined {
+    if (!totals.sent || outcome === "sent" || outcome === "failed") return undefined;
+    if (outcome === "delivered" && !totals.delivered) return "No receipts";
+    if (outcome === "delivered" && lacksReceipts) return "Others are unconfirmed";
+    return `${formatRate(totals[outcome], totals.sent)} of sent`;
+  }
   const latency = $derived(
     totals.p95_ms === null ? "" : `Median ${formatLatency(totals.p50_ms)}, p95 ${formatLatency(totals.p95_ms)}`,
   );
@@ -46,12 +66,12 @@
 {/if}
 <div class="stats">
   {#each OUTCOMES as { value, label } (value)}
-    {const share = $derived(totals.sent ? `${formatOutcomeRate(value, totals[value], totals.sent)} of sent` : "")}
     {const isUnconfirmed = $derived(value === "delivered" && totals.sent && !totals.delivered)}
     <Stat
       {label}
       value={isUnconfirmed ? "–" : formatNumber(totals[value])}
-      note={isUnconfirmed ? "No receipts" : (NOTES[value] ?? share)}
+      note={noteOf(value)}
+      title={MEANINGS[value]}
     />
   {/each}
   <Waiting />

@@ -14,6 +14,7 @@
   import { can } from "../shell/session.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
+  import { plural } from "../ui/format";
   import { Resource } from "../ui/resource.svelte";
   import { FAILED_RUNS, healthIssues } from "./health";
   import Missed from "./Missed.svelte";
@@ -21,7 +22,10 @@
   let { range }: { range: string } = $props();
 
   const POLL_SECONDS = 30;
+  /** Urgent issues are shown even if there are more. */
+  const FIRST_ISSUES = 2;
 
+  let showsAll = $state(false);
   const failedRuns = new Resource(listFailedRuns, () => POLL_SECONDS);
   // At least a day, so that last night's misses are still shown in the morning.
   const missedRange = $derived(range === "1h" ? "24h" : range);
@@ -33,11 +37,12 @@
     ...healthIssues(live.snapshot, can("administer")),
     ...(failedRuns.value?.data.length ? [FAILED_RUNS] : []),
   ]);
+  const shown = $derived(issues.filter(({ tone }, index) => showsAll || tone === "danger" || index < FIRST_ISSUES));
 </script>
 
-{#if issues.length}
+{#if issues.length || missed.value?.data.length}
   <ul aria-label="Needs attention">
-    {#each issues as { tone, text, to, query, outage }, index (index)}
+    {#each shown as { tone, text, to, query, outage }, index (index)}
       <li data-row data-tone={tone}>
         <a href={formatHash(router.owner, to, query)}>
           {#if tone === "danger"}<CircleAlert size={16} />{:else}<TriangleAlert size={16} />{/if}
@@ -52,12 +57,21 @@
         {/if}
       </li>
     {/each}
+    {#if missed.value?.data.length}<li class="folded">
+        <Missed groups={missed.value.data} range={missedRange} />
+      </li>{/if}
+    {#if shown.length < issues.length}
+      <li class="folded">
+        <button class="muted" onclick={() => (showsAll = true)}>
+          Show {plural(issues.length - shown.length, "more warning")}
+        </button>
+      </li>
+    {/if}
   </ul>
 {:else if missed.value?.data.length === 0}
   <p class="muted" data-tone="success"><CircleCheck size={16} />Nothing needs attention.</p>
 {/if}
 {#if missed.error}<ErrorState message={missed.error.message} onretry={missed.reload} />{/if}
-{#if missed.value?.data.length}<Missed groups={missed.value.data} range={missedRange} />{/if}
 
 <style>
   ul {
@@ -69,6 +83,10 @@
     background: var(--surface);
     list-style: none;
   }
+  li[data-row] {
+    display: flex;
+    flex-wrap: wrap;
+  }
   li + li {
     border-top: 1px solid var(--border);
   }
@@ -76,7 +94,12 @@
     background: color-mix(in srgb, var(--tone) 6%, var(--surface));
   }
   .remedies {
-    padding: 2px 14px 12px 40px;
+    margin-left: auto;
+    padding: 6px 14px;
+  }
+  .folded {
+    padding: 6px 14px;
+    font-size: var(--text-sm);
   }
   a,
   p {
@@ -93,6 +116,7 @@
   }
   a {
     position: relative;
+    flex: 1 1 420px;
     padding: 10px 14px;
     outline-offset: -2px;
     color: inherit;

@@ -4,19 +4,21 @@
   import { link, linkWithQuery } from "../shell/router.svelte";
   import Badge from "../ui/Badge.svelte";
   import Button from "../ui/Button.svelte";
-  import Card from "../ui/Card.svelte";
-  import { capitalize, formatNumber } from "../ui/format";
+  import Disclosure from "../ui/Disclosure.svelte";
+  import { capitalize, formatNumber, plural } from "../ui/format";
   import Table from "../ui/Table.svelte";
   import Time from "../ui/Time.svelte";
   import { ACTIONS_COLUMN } from "../ui/types";
 
   let { groups, range }: { groups: MissedGroup[]; range: string } = $props();
 
+  const total = $derived(groups.reduce((sum, { count }) => sum + count, 0));
   const period = $derived(range.replace("h", " hours").replace("d", " days"));
 
   function* linksOf({ class: className, cause, state, last_id: id }: MissedGroup) {
     // The search has no period, because a message can end days after it was accepted.
     if (state) yield { label: "Search", href: linkWithQuery("activity", { class: className, state }) };
+    if (state === "failed") yield { label: "Redrive", href: linkWithQuery("dead-letters", { kind: "delivery" }) };
     if (cause === "run_failed") yield { label: "Failed runs", href: link("failed-runs") };
     if (cause.startsWith("schedule_")) yield { label: "Schedules", href: link("schedules") };
     else if (!state && !id) yield { label: "Dead letters", href: linkWithQuery("dead-letters", { kind: "event" }) };
@@ -26,11 +28,7 @@
   }
 </script>
 
-<Card
-  title="Missed required messages"
-  description="These had to arrive in the last {period}, and did not. Sending one again does not lower these counts."
-  plain
->
+<Disclosure label="{plural(total, 'required message')} did not arrive in the last {period}">
   <Table label="Causes" columns={["Cause", "Class", "Missed", "Latest", ACTIONS_COLUMN]} rows={groups}>
     {#snippet row(group: MissedGroup)}
       <td>{capitalize(group.description)}</td>
@@ -44,4 +42,5 @@
       </td>
     {/snippet}
   </Table>
-</Card>
+  <small>Sending one again does not lower these counts.</small>
+</Disclosure>

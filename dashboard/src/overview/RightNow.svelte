@@ -1,25 +1,16 @@
-<!-- The live figures: the last 15 minutes, what comes in, and each provider's queue. -->
+<!-- The live figures: what comes in, and the last 15 minutes. -->
 <script lang="ts">
   import { countersBelow, sumCounters, withIntakeOf } from "../api/counters";
   import { currentRates } from "../api/live";
   import { providerStatuses } from "../providers/status";
   import { live } from "../shell/live.svelte";
   import { link, router } from "../shell/router.svelte";
-  import Badge from "../ui/Badge.svelte";
   import Card from "../ui/Card.svelte";
-  import { channelLabel } from "../ui/channels";
-  import { formatDuration, formatNumber, formatPercent, humanize, plural } from "../ui/format";
+  import { formatNumber, formatPercent, humanize, plural } from "../ui/format";
   import Stat from "../ui/Stat.svelte";
-  import Table from "../ui/Table.svelte";
-  import type { Column } from "../ui/types";
   import { intakeScope } from "./labels";
 
   const MAX_CLASSES = 5;
-  const COLUMNS = [
-    "Provider",
-    "Status",
-    ...["Waiting", "Longest wait", "Calls per second", "Accepted"].map((label): Column => ({ label, align: "end" })),
-  ];
 
   const { recent, unknown } = $derived(live.snapshot);
   const providers = $derived(providerStatuses(live.snapshot));
@@ -82,36 +73,4 @@
       href={link("repeats")}
     />
   </div>
-  <Table
-    label="Providers"
-    columns={COLUMNS}
-    rows={providers}
-    key={({ name }) => name}
-    empty="No provider is configured"
-    clickable
-  >
-    {#snippet row(provider)}
-      <td>
-        <a href={link("providers")}>{provider.name}</a>
-        <span class="muted">{provider.channel ? channelLabel(provider.channel) : "Reaches nobody"}</span>
-      </td>
-      <td>
-        {#if provider.circuit}<Badge tone="danger">Circuit open</Badge>
-        {:else if provider.isFailing}<Badge tone="danger">Failing</Badge>
-        {:else if provider.isPaused}<Badge tone="warning">Paused</Badge>
-        {:else if provider.override.diverted}<Badge tone="warning">Diverted</Badge>
-        {:else}<Badge tone="success">Active</Badge>{/if}
-      </td>
-      <td>{formatNumber(provider.waiting)}</td>
-      <td>{provider.oldestDueMs ? formatDuration(provider.oldestDueMs) : "–"}</td>
-      <td>{formatNumber(provider.callsPerSecond)}</td>
-      <td>{formatNumber(provider.accepted)}</td>
-    {/snippet}
-  </Table>
 </Card>
-
-<style>
-  td .muted {
-    margin-left: 6px;
-  }
-</style>

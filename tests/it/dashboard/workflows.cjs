@@ -242,7 +242,8 @@ async function overviewLeadsToThoseWhoWereMissed(stage) {
     const missed = await api("GET", "/v1/missed");
     return reached.data.length === 1 && missed.data.filter((group) => group.class === "security").length === 2;
   });
-  const card = page.getByRole("region", { name: "Missed required messages" });
+  await page.getByRole("button", { name: /required messages? did not arrive/ }).click();
+  const card = page.getByRole("group", { name: "Causes" });
   const linkTo = (name) => card.getByRole("row", { name: /security 1/ }).getByRole("link", { name });
   await open("overview");
   await card.waitFor();
