@@ -2,12 +2,14 @@
 import type { ContentSummary, Delivery, Names, Notification } from "../api/notifications";
 import { factsOf } from "../ui/channels";
 import { capitalize, formatTime, humanize } from "../ui/format";
+import { isMasked, personLabel } from "../ui/sample-names";
 
 export const nameOf = (names: Names | undefined, id: string): string => names?.get(id) ?? id;
 
 /** The most recognisable name that the user's role may see, and the next best. */
 export function recipientLabels(notification: Notification, summary?: ContentSummary): [string, string?] {
-  const { recipient, deliveries } = notification;
+  const { id, workflow, deliveries } = notification;
+  const recipient = notification.recipient && personLabel(notification.recipient, workflow?.run ?? id);
   // An inbox's address is the recipient's id again, and a masked device token is only its last characters.
   const delivery = deliveries.find(({ channel }) => channel !== "inbox" || !recipient);
   const masked = delivery?.address.replace(/^…/, "Device …");
@@ -41,7 +43,7 @@ export function contextLabel(notification: Notification, summary?: ContentSummar
     category !== className && category,
     brand !== "default" && brand,
     workflow?.name,
-    reference,
+    !isMasked(reference) && reference,
     group && !workflow && nameOf(names, group),
   ];
   return [...new Set(parts)].filter((part) => part && part.toLowerCase() !== subject).join(" · ");

@@ -4,6 +4,7 @@
   import Card from "../ui/Card.svelte";
   import { plural } from "../ui/format";
   import Load from "../ui/Load.svelte";
+  import { personLabel } from "../ui/sample-names";
   import Table from "../ui/Table.svelte";
   import Sentence from "../ui/Sentence.svelte";
   import { describeRule } from "./audience-rule";
@@ -24,7 +25,9 @@
         <Table label="Sample people" columns={["For example", "Address", ...attributeNames(people)]} rows={people}>
           {#snippet row({ recipient, name, email, phone, attributes })}
             <td>
-              {name ?? recipient}{#if name}<small>{recipient}</small>{/if}
+              {name ?? personLabel(recipient, JSON.stringify([email, phone, attributes]))}{#if name}<small>
+                  {recipient}
+                </small>{/if}
             </td>
             <td>{email ?? phone ?? "–"}</td>
             {#each attributes as { value, hidden }, index (index)}

@@ -38,7 +38,7 @@
     {const step = $derived(latestStep(run))}
     <td><a href={link("run", run.id)}><Time at={run.started_at} /></a></td>
     {#if shows.includes("workflow")}<td>{workflowTitle(run.workflow)}</td>{/if}
-    {#if shows.includes("recipient")}<td>{recipientTitle(run.recipient)}</td>{/if}
+    {#if shows.includes("recipient")}<td>{recipientTitle(run)}</td>{/if}
     <td>
       <State of={run.state} />
       {#if run.steps.some(({ outcome }) => outcome === "no_address")}<State of="no_address" />{/if}

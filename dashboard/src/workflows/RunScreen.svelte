@@ -25,7 +25,7 @@
   {#snippet children({ run }: { run?: Run })}
     {#if run}
       <PageHeader
-        title="{workflowTitle(run.workflow)}, for {recipientTitle(run.recipient)}"
+        title="{workflowTitle(run.workflow)}, for {recipientTitle(run)}"
         back={{ label: "Back to the trigger", href: link("trigger", run.trigger) }}
       >
         {#snippet badges()}<State of={run.state} />{/snippet}

@@ -12,6 +12,7 @@
   import { plural } from "../ui/format";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
+  import { personLabel } from "../ui/sample-names";
   import Tabs from "../ui/Tabs.svelte";
   import Time from "../ui/Time.svelte";
   import { describeSkipped, workflowLink, workflowTitle } from "./labels";
@@ -26,7 +27,7 @@
 
   const factsOf = (trigger: Trigger) => ({
     Topics: trigger.topics.join(", "),
-    Actor: trigger.actor,
+    Actor: trigger.actor && personLabel(trigger.actor, trigger.id),
     Brand: trigger.brand,
     Sequence: trigger.sequence?.toString(),
     Id: trigger.id,

@@ -1,8 +1,9 @@
 // The words, colours and links for workflows, steps and states.
-import { testedWorkflow, TOPIC_WORKFLOW, type RunStep, type Trigger } from "../api/workflows";
+import { testedWorkflow, TOPIC_WORKFLOW, type Run, type RunStep, type Trigger } from "../api/workflows";
 import { link } from "../shell/router.svelte";
 import { can } from "../shell/session.svelte";
 import { formatNumber, plural } from "../ui/format";
+import { personLabel } from "../ui/sample-names";
 import type { Tone } from "../ui/types";
 
 /** By state of a run or trigger, or by outcome of a step. What ended on purpose has no colour. */
@@ -34,7 +35,8 @@ export const isAhead = ({ outcome }: RunStep) => ["pending", "not_reached", "not
 export const workflowTitle = (name: string) =>
   name === TOPIC_WORKFLOW ? "Topic notifications" : name.replace(/@test$/, " (test)");
 
-export const recipientTitle = (id: string) => (id.startsWith("belfry-test:") ? "the tester" : id);
+export const recipientTitle = ({ id, recipient }: Run): string =>
+  recipient.startsWith("belfry-test:") ? "the tester" : personLabel(recipient, id);
 
 export function workflowLink(name: string): string {
   const tested = testedWorkflow(name);

@@ -306,7 +306,7 @@ async function masksByRole(stage) {
   await signIn(page, "ada@shop.test", PASSWORD);
   await switchToNewUser(stage, "vic", "viewer");
   await open(`activity?open=${id}`);
-  await rowOf(stage, /^k… k…@example.com Receipt/)
+  await rowOf(stage, /^\w+ Sample k…@example.com Receipt/)
     .first()
     .waitFor();
   await sees("Sent at most once");

@@ -242,10 +242,10 @@ async function overviewLeadsToThoseWhoWereMissed(stage) {
     const missed = await api("GET", "/v1/missed");
     return reached.data.length === 1 && missed.data.filter((group) => group.class === "security").length === 2;
   });
-  await page.getByRole("button", { name: /required messages? did not arrive/ }).click();
   const card = page.getByRole("group", { name: "Causes" });
   const linkTo = (name) => card.getByRole("row", { name: /security 1/ }).getByRole("link", { name });
   await open("overview");
+  await click(/required messages did not arrive/);
   await card.waitFor();
   await checkScreen(stage, "overview-missed");
   await linkTo("Search").click();
@@ -253,6 +253,7 @@ async function overviewLeadsToThoseWhoWereMissed(stage) {
   assert.match(page.url(), /class=security&state=suppressed/);
 
   await open("overview");
+  await click(/required messages did not arrive/);
   await linkTo("Latest trigger").click();
   const people = page.getByRole("group", { name: "People not reached" });
   await people.getByRole("row", { name: /ida Missed .*address/ }).waitFor();
@@ -338,10 +339,10 @@ async function viewerSeesNoNamesAndNoActions(stage, failedRun) {
   const { page, find, sees } = stage;
   await switchToNewUser(stage, "vic", "viewer");
   await find(failedRun.id);
-  await sees("onboarding, for g…");
+  await sees(/onboarding, for \w+ Sample/);
   assert.deepEqual(await page.locator("main button:enabled").evaluateAll((all) => all.map((it) => it.ariaLabel)), ["Copy id"]);
   await find(failedRun.trigger);
-  await page.getByRole("cell", { name: "g…" }).waitFor();
+  await page.getByRole("cell", { name: /^\w+ Sample$/ }).waitFor();
   await sees("Trigger of onboarding");
   assert.equal(await page.locator("main button:enabled").count(), 0);
 }

@@ -7,6 +7,7 @@
   import Card from "../../ui/Card.svelte";
   import { buttonFor } from "../../ui/confirm.svelte";
   import CopyId from "../../ui/CopyId.svelte";
+  import { isMasked } from "../../ui/sample-names";
   import { nameOf } from "../labels";
   import { cancel } from "./actions";
 
@@ -18,7 +19,7 @@
 </script>
 
 {#snippet fact(label: string, text?: string, href?: string)}
-  {#if text}
+  {#if text && !isMasked(text)}
     <dt>{label}</dt>
     <dd>
       {#if href}<a {href}>{text}</a>{:else}{text}{/if}
