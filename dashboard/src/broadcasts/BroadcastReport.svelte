@@ -43,7 +43,9 @@
 {#if showsProgress}
   <Card label="Progress">
     {#if phase === "aborted"}
-      <p><strong>{formatNumber(progress.walked)}</strong> <span class="muted">processed before it was aborted</span></p>
+      <p>
+        <strong>{formatNumber(progress.walked)}</strong> <span class="muted">processed before it was cancelled</span>
+      </p>
     {:else}
       <div class="row spread">
         <p>

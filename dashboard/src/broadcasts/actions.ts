@@ -82,11 +82,11 @@ export function resumeBroadcast(broadcast: Broadcast): void {
 
 export function abortBroadcast(broadcast: Broadcast): void {
   confirmAction({
-    label: "Abort",
-    title: `Abort ${broadcast.name}`,
+    label: "Cancel the rest",
+    title: `Cancel the rest of ${broadcast.name}`,
     danger: true,
     description: `The remaining ${plural(broadcast.progress.left, "row")} will never be sent. Messages that are already queued still go out, unless an operator stops them. This cannot be undone.`,
-    run: control(broadcast, "abort", `${broadcast.name} was aborted.`),
+    run: control(broadcast, "abort", `${broadcast.name} was cancelled.`),
   });
 }
 
@@ -97,7 +97,7 @@ export function cancelBroadcast(broadcast: Broadcast): void {
     title: `Cancel ${broadcast.name}`,
     danger: true,
     description:
-      "Nothing has been sent, and nothing will be. It stays in the list as aborted, and you can duplicate it.",
+      "Nothing has been sent, and nothing will be. It stays in the list as cancelled, and you can duplicate it.",
     isReasonOptional: true,
     run: control(broadcast, "abort", `${broadcast.name} was cancelled.`),
   });
@@ -108,7 +108,7 @@ export function discardDraft(broadcast: Broadcast): void {
     label: "Discard draft",
     title: `Discard ${broadcast.name}`,
     danger: true,
-    description: "Its audience is deleted, and it stays in the list as aborted.",
+    description: "Its audience is deleted, and it stays in the list as cancelled.",
     reason: "Discarding a draft",
     run: control(broadcast, "abort", `${broadcast.name} was discarded.`),
   });

@@ -51,7 +51,7 @@ export function statusOf(broadcast: Broadcast): { label: string; tone: Tone } {
       if (isHeld(broadcast)) return { label: "On hold", tone: "warning" };
       return { label: "Finished", tone: "success" };
     case "aborted":
-      return { label: "Aborted", tone: "neutral" };
+      return { label: "Cancelled", tone: "neutral" };
   }
 }
 
@@ -63,7 +63,7 @@ export const HALT_REASONS: Partial<Record<NonNullable<Broadcast["why"]>, string>
   restored:
     "It paused after a restore from a backup. Rows sent since the backup would be sent again, so check your providers' records before you resume.",
   late: "It could not begin in time, for example because the server was down. Resume it if the message is still true.",
-  left_alone: "It was aborted because nobody touched it for 30 days.",
+  left_alone: "It was cancelled because nobody touched it for 30 days.",
 };
 
 /** The audit log's reason for the steps before the start, which the user is not asked about. */

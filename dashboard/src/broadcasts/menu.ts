@@ -28,7 +28,8 @@ export function actionsOf(broadcast: Broadcast): MenuItem[] {
     broadcast.state === "paused" && { label: resumeLabel(broadcast), icon: Play, run: resumeBroadcast },
     { label: "Duplicate", icon: Copy, run: duplicateBroadcast },
     canBeMoved(broadcast) && { label: "Cancel broadcast", icon: Ban, run: cancelBroadcast },
-    isUnderWay(broadcast) && !canBeMoved(broadcast) && { label: "Abort", icon: Ban, danger: true, run: abortBroadcast },
+    isUnderWay(broadcast) &&
+      !canBeMoved(broadcast) && { label: "Cancel the rest", icon: Ban, danger: true, run: abortBroadcast },
     isDraft(broadcast) && { label: "Discard draft", icon: Ban, danger: true, run: discardDraft },
   ];
   return entries

@@ -31,7 +31,7 @@
     {
       value: "cancel",
       label: "Cancel permanently",
-      description: `Cancels what is unsent in ${owner}, aborts its broadcasts, and pauses anything new. This cannot be undone.`,
+      description: `Cancels its unsent messages and broadcasts in ${owner}, and pauses anything new. This cannot be undone.`,
     },
   ] as const;
   const DURATIONS = [

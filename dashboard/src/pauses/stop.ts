@@ -61,7 +61,7 @@ export async function pauseAndCancel(
     `${formatNumber(counts.cancelled)} cancelled, ${formatNumber(counts.in_flight)} in flight, ${formatNumber(counts.out)} already sent.`,
     counts.runs_remaining &&
       `${plural(counts.runs_remaining, "workflow run has", "workflow runs have")} not ended. Cancel runs on the workflow’s screen.`,
-    aborted.size && `${plural(aborted.size, "broadcast was", "broadcasts were")} aborted.`,
+    aborted.size && `${plural(aborted.size, "broadcast was", "broadcasts were")} cancelled.`,
     `The pause stays until you resume it${exempt.length ? `, and does not hold the classes ${exempt.join(" and ")}` : ""}.`,
     "A corrected send needs new idempotency keys.",
   ]

@@ -149,7 +149,7 @@ const WORDINGS = new Map<string, Wording>([
   ["POST /admin/api/broadcasts/*/time", ["reschedule", "Rescheduled", "broadcast $1"]],
   ["POST /v1/broadcasts/*/pause", ["pause", "Paused", "broadcast $1"]],
   ["POST /v1/broadcasts/*/resume", ["resume", "Resumed", "broadcast $1"]],
-  ["POST /v1/broadcasts/*/abort", ["abort", "Aborted", "broadcast $1"]],
+  ["POST /v1/broadcasts/*/abort", ["cancel", "Cancelled", "broadcast $1"]],
   ["POST /v1/schedules/*/pause", ["pause", "Paused", "schedule $1"]],
   ["POST /v1/schedules/*/resume", ["resume", "Resumed", "schedule $1"]],
   ["POST /v1/sources/*/pause", ["pause", "Paused", "event source $1"]],

@@ -35,7 +35,7 @@
     [progress, problem] = ["Working…", ""];
     try {
       const result = await action.run({ why, key, owner }, values, (text) => (progress = text));
-      toast(typeof result === "string" ? result : `${action.label}: done.`);
+      toast(typeof result === "string" ? result : "Done.");
       if (pendingAction() === action) closeConfirmation();
     } catch (error) {
       [progress, problem] = ["", toApiError(error).message];

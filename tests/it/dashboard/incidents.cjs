@@ -78,6 +78,7 @@ require("./stage.cjs")(async ({ page, api, send, apns, broker, redis, pushes, un
   await enter("Dead letters per second", "5");
   await sees("Redrive of 1 out of 2");
   await act("Start");
+  await sees("The redrive was started.");
   await sees("1 redriven");
   await picture("redrive");
   await until("it expires", async () => (await api("GET", "/v1/dead-letters?kind=expired")).data.length);

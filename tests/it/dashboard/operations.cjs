@@ -134,8 +134,8 @@ async function scheduleForTopicAndStop(stage) {
   await page.getByText("3 messages not sent yet").waitFor();
   await page.getByRole("radio", { name: /^Cancel permanently/ }).check();
   await stage.confirm("not this week");
-  await sees("1 broadcast was aborted");
-  await hasStatus(page, "Aborted");
+  await sees("1 broadcast was cancelled");
+  await hasStatus(page, "Cancelled");
 }
 
 async function pauseByNameAndSchedule(stage) {
@@ -228,9 +228,9 @@ async function hostileText(stage) {
   await open("overview");
   await sees("and 1 more");
   await open("broadcasts");
-  await stage.choose(`Actions for ${name}`, "Abort");
+  await stage.choose(`Actions for ${name}`, "Cancel the rest");
   await confirm();
-  await page.getByRole("row").filter({ hasText: name }).getByText("Aborted").waitFor();
+  await page.getByRole("row").filter({ hasText: name }).getByText("Cancelled").waitFor();
   await assertNoInjection();
 }
 

@@ -73,7 +73,7 @@ async function movesAndDuplicates(stage) {
   await page.getByRole("row", { name: /^Spring news marketing Scheduled .* 09:00/ }).waitFor();
   await stage.choose(/^Actions for Spring news$/, "Cancel broadcast");
   await confirm("");
-  await page.getByRole("row", { name: /^Spring news marketing Aborted/ }).waitFor();
+  await page.getByRole("row", { name: /^Spring news marketing Cancelled/ }).waitFor();
 }
 
 require("./stage.cjs")(async (stage) => {

@@ -35,8 +35,8 @@
   const isOfExpired = $derived(redrive.asked.kind === "expired");
   const noun = $derived(isOfExpired ? "expired message" : "dead letter");
   const names = new Resource(() => findNames([by]));
-  const control = (id: string, verb: string) => (confirmation: Confirmation) =>
-    request("POST", `/v1/redrives/${id}/${verb}`, confirmation);
+  const control = (verb: string, result: string) => (confirmation: Confirmation) =>
+    request("POST", `/v1/redrives/${id}/${verb}`, confirmation).then(() => `The redrive was ${result}.`);
 </script>
 
 <Card title="Redrive of {formatNumber(frozen)} out of {plural(redrive.found, noun)}">
@@ -47,7 +47,7 @@
         label="Abort"
         size="sm"
         description="Those that have not been redriven stay {noun}s."
-        run={control(id, "abort")}
+        run={control("abort", "aborted")}
       />
     {/if}
     {#if status === "ready" && frozen}
@@ -56,7 +56,7 @@
         size="sm"
         variant="primary"
         description="This redrives {plural(Math.min(frozen, redrive.asked.canary ?? Infinity), noun)} now."
-        run={control(id, "start")}
+        run={control("start", "started")}
       />
     {:else if status === "canary"}
       <ActionButton
@@ -64,7 +64,7 @@
         size="sm"
         variant="primary"
         description="Check first that the trial's messages were delivered."
-        run={control(id, "resume")}
+        run={control("resume", "resumed")}
       />
     {/if}
   {/snippet}
