@@ -5,15 +5,13 @@
   import StopDialog from "../pauses/StopDialog.svelte";
   import { link, router } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
+  import Actions from "../ui/Actions.svelte";
   import Badge from "../ui/Badge.svelte";
-  import Button from "../ui/Button.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
-  import Menu from "../ui/Menu.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
   import { Resource } from "../ui/resource.svelte";
   import Skeleton from "../ui/Skeleton.svelte";
-  import { resumeLabel } from "./actions";
   import BroadcastReport from "./BroadcastReport.svelte";
   import { forgetDraft } from "./draft.svelte";
   import { isDraft, isUnderWay, statusOf } from "./labels";
@@ -44,21 +42,19 @@
   {/snippet}
   {#snippet actions()}
     {#if broadcast}
-      {const items = $derived(actionsOf(broadcast))}
-      {#if broadcast.progress.accepted || (isUnderWay(broadcast) && can("operate"))}
-        <Button permission="operate" onclick={() => (isStopping = true)}>Stop…</Button>
-      {/if}
-      {#each items.filter(({ danger }) => !danger) as { label, icon, permission, onselect } (label)}
-        <Button
-          {permission}
-          {icon}
-          variant={label === resumeLabel(broadcast) ? "primary" : "secondary"}
-          onclick={onselect}
-        >
-          {label}
-        </Button>
-      {/each}
-      <Menu label="More actions" items={items.filter(({ danger }) => danger)} />
+      {const canStop = $derived(!!broadcast.progress.accepted || isUnderWay(broadcast))}
+      <Actions
+        label="More actions"
+        items={[
+          canStop && {
+            label: "Stop…",
+            permission: "operate",
+            button: "secondary",
+            onselect: () => (isStopping = true),
+          },
+          ...actionsOf(broadcast),
+        ]}
+      />
     {/if}
   {/snippet}
 </PageHeader>

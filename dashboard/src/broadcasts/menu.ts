@@ -20,14 +20,23 @@ import { canBeMoved, isDraft, isUnderWay } from "./labels";
 
 type Entry = Omit<MenuItem, "onselect"> & { run: (broadcast: Broadcast) => unknown };
 
-/** Those that are not dangerous are buttons on the broadcast's page. */
 export function actionsOf(broadcast: Broadcast): MenuItem[] {
   const entries: (Entry | false)[] = [
-    canBeMoved(broadcast) && { label: "Reschedule", icon: CalendarClock, run: moveBroadcast },
-    broadcast.state === "running" && { label: "Pause", icon: Pause, run: pauseBroadcast },
-    broadcast.state === "paused" && { label: resumeLabel(broadcast), icon: Play, run: resumeBroadcast },
-    { label: "Duplicate", icon: Copy, run: duplicateBroadcast },
-    canBeMoved(broadcast) && { label: "Cancel broadcast", icon: Ban, run: cancelBroadcast },
+    canBeMoved(broadcast) && { label: "Reschedule", icon: CalendarClock, button: "secondary", run: moveBroadcast },
+    broadcast.state === "running" && { label: "Pause", icon: Pause, button: "secondary", run: pauseBroadcast },
+    broadcast.state === "paused" && {
+      label: resumeLabel(broadcast),
+      icon: Play,
+      button: "primary",
+      run: resumeBroadcast,
+    },
+    {
+      label: "Duplicate",
+      icon: Copy,
+      button: isUnderWay(broadcast) ? undefined : "secondary",
+      run: duplicateBroadcast,
+    },
+    canBeMoved(broadcast) && { label: "Cancel broadcast", icon: Ban, danger: true, run: cancelBroadcast },
     isUnderWay(broadcast) &&
       !canBeMoved(broadcast) && { label: "Cancel the rest", icon: Ban, danger: true, run: abortBroadcast },
     isDraft(broadcast) && { label: "Discard draft", icon: Ban, danger: true, run: discardDraft },

@@ -61,7 +61,7 @@ async function movesAndDuplicates(stage) {
   const [{ starts_at }] = (await api("GET", "/v1/broadcasts")).data;
   assert.equal(Date.parse(starts_at), new Date(inDays(5)).getTime());
 
-  await click("Duplicate");
+  await stage.choose("More actions", "Duplicate");
   await field("Template").waitFor();
   const values = await Promise.all(["Name", "Template", "Send"].map((label) => field(label).inputValue()));
   assert.deepEqual(values, ["Spring news (copy)", "news", "now"]);
