@@ -1,7 +1,7 @@
 <script lang="ts">
   import Webhook from "@lucide/svelte/icons/webhook";
   import { pagesOf, post } from "../api/client";
-  import { router } from "../shell/router.svelte";
+  import { link, router } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import Badge from "../ui/Badge.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
@@ -49,7 +49,8 @@
   {/snippet}
   {#snippet empty()}
     <EmptyState icon={Webhook} title="No webhook endpoints">
-      Register one through <code>/v1/endpoints</code>.
+      Register one through <code>/v1/endpoints</code>. For status webhooks, see
+      <a href={link("queues")}>Event queues</a>.
     </EmptyState>
   {/snippet}
 </PagedTable>

@@ -1,13 +1,13 @@
 <script lang="ts">
-  import ArrowLeftRight from "@lucide/svelte/icons/arrow-left-right";
   import { post } from "../api/client";
   import { mergeCounters } from "../api/counters";
   import { listSources } from "../api/events";
   import { readCounterHistory } from "../api/history";
+  import CodeBlock from "../calls/CodeBlock.svelte";
   import { live } from "../shell/live.svelte";
   import { router } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
-  import EmptyState from "../ui/EmptyState.svelte";
+  import Card from "../ui/Card.svelte";
   import { capitalize, formatNumber } from "../ui/format";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
@@ -17,19 +17,27 @@
   import SourceCard from "./SourceCard.svelte";
   import { queueStatuses } from "./status";
 
+  const WEBHOOK_SINK = `[transports.hook]
+url = "https://app.example.com/belfry-events"
+credentials_file = "/run/secrets/event-key"   # a signing key: whsec_…
+
+[sinks.app]
+transport = "hook"`;
+
+  const queues = $derived(queueStatuses(live.snapshot));
+
   async function loadSources() {
     const [sources, history] = await Promise.all([listSources(), readCounterHistory(3 * 24 * 60)]);
     return { sources: sources.data, counters: mergeCounters(history.steps) };
   }
 </script>
 
-<PageHeader
-  description="Sources read events from a message broker, and sinks publish delivery events. They and their routes are defined in the configuration file."
-/>
+<PageHeader description="Sources read events from a message broker, and sinks publish delivery events." />
 <Table
   label="Event queues"
   columns={["Name", "Type", "Status", { label: "Lag", align: "end" }, ACTIONS_COLUMN]}
-  rows={queueStatuses(live.snapshot)}
+  rows={queues}
+  empty="The configuration file has no sources or sinks"
   key={({ side, name }) => `${side}/${name}`}
 >
   {#snippet row({ name, side, lag, paused, trouble })}
@@ -52,12 +60,15 @@
       {/if}
     </td>
   {/snippet}
-  {#snippet empty()}
-    <EmptyState icon={ArrowLeftRight} title="No event queues">
-      Add <code>sources</code> or <code>sinks</code> to the configuration file to connect a broker.
-    </EmptyState>
-  {/snippet}
 </Table>
+{#if !queues.some(({ side }) => side === "sink")}
+  <Card
+    title="Get status webhooks"
+    description="Add this to the configuration file, and restart. Your app then gets a signed request whenever a delivery is created or reaches an outcome."
+  >
+    <CodeBlock label="Configuration" code={WEBHOOK_SINK} />
+  </Card>
+{/if}
 <Load from={loadSources} every={10}>
   {#snippet children({ sources, counters })}
     {#each sources as source (source.name)}<SourceCard {source} {counters} />{/each}

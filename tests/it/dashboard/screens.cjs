@@ -9,6 +9,7 @@ const screensLinkedFrom = (navigation) =>
 const PREPARATIONS = {
   codes: ({ enter, sees }) => enter("Recipient, phone", "cy").then(() => sees("Attempts left")),
   providers: ({ sees }) => sees(/belfry.toml, so it cannot be edited here/),
+  queues: ({ sees }) => sees("[sinks.app]"),
   outbox: ({ page, sees }) =>
     page
       .locator("tbody button")
