@@ -16,6 +16,10 @@
   import { ACTIONS_COLUMN } from "../ui/types";
   import { formatSendTime, isDraft, statusOf, totalRows } from "./labels";
   import { actionsOf } from "./menu";
+  import RateSummary from "./RateSummary.svelte";
+
+  /** Each costs a request. */
+  const MAX_WITH_RATES = 20;
 
   const load = async () => (await listBroadcasts()).sort((a, b) => toMillis(b.created_at) - toMillis(a.created_at));
 </script>
@@ -45,6 +49,8 @@
             <span class="muted">{total ? plural(total, "row") : "No audience yet"}</span>
           {:else if broadcast.state === "aborted" && total}
             <span class="muted">Stopped after {plural(progress.walked, "row")}</span>
+          {:else if broadcast.state === "done" && progress.accepted && broadcasts.indexOf(broadcast) < MAX_WITH_RATES}
+            <RateSummary {id} rows={total} />
           {:else if total}
             <div class="progress">
               <span>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import WorkflowIcon from "@lucide/svelte/icons/workflow";
+  import { readEngagement } from "../api/engagement";
   import { listWorkflows, type DraftSummary, type Workflow } from "../api/workflows";
   import PromoteButton from "../promote/PromoteButton.svelte";
   import { link } from "../shell/router.svelte";
@@ -7,8 +8,10 @@
   import ActorName from "../ui/ActorName.svelte";
   import Badge from "../ui/Badge.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
+  import { formatNumber } from "../ui/format";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
+  import { Resource } from "../ui/resource.svelte";
   import Table from "../ui/Table.svelte";
   import Time from "../ui/Time.svelte";
   import { kindOf } from "./definition/tree";
@@ -20,6 +23,8 @@
     live?: Workflow;
     draft?: DraftSummary;
   }
+
+  const week = new Resource(() => readEngagement({ range: "7d" }));
 
   async function load(): Promise<Row[]> {
     const { data, drafts } = await listWorkflows();
@@ -39,7 +44,12 @@
   {#snippet children(rows: Row[])}
     <Table
       label="Workflows"
-      columns={[{ label: "Workflow", width: "38%" }, { label: "Steps", phone: "full" }, "Changed"]}
+      columns={[
+        { label: "Workflow", width: "38%" },
+        { label: "Steps", phone: "full" },
+        { label: "Sent in 7 days", align: "end" },
+        "Changed",
+      ]}
       {rows}
       clickable
     >
@@ -48,7 +58,9 @@
         <td>
           <a href={link(live || !can("edit") ? "workflows" : "edit-workflow", name)}>{name}</a>
           {#if draft}<Badge tone="info">{live ? "Unpublished changes" : "Draft"}</Badge>{/if}
-          {#if live?.problems}<Badge tone="danger">Has problems</Badge>{/if}
+          {#if live?.problems}<Badge tone="danger">Has problems</Badge>{:else if live}<Badge tone="success">
+              Live
+            </Badge>{/if}
           <small>{live?.definition.description}</small>
         </td>
         <td>
@@ -58,6 +70,7 @@
               </li>{:else}<li class="muted">Not published yet</li>{/each}
           </ol>
         </td>
+        <td>{week.value ? formatNumber(week.value.workflows.find((row) => row.name === name)?.totals.sent) : "–"}</td>
         <td>
           {#if updated_at}<Time at={updated_at} /><small><ActorName id={updated_by ?? ""} /></small>{:else}<small>
               From the folder

@@ -13,7 +13,7 @@
   import Time from "../../ui/Time.svelte";
   import { tabsOf } from "../preview/messages";
   import { createTemplate } from "./create";
-  import { describeOrigin, shortVersion } from "./labels";
+  import { describeOrigin } from "./labels";
 
   /** Within a page, the latest change is first. Templates that come from files have no time, and are last. */
   async function load(cursor?: string) {
@@ -35,7 +35,7 @@
   columns={[
     "Template",
     { label: "Channels", phone: "inline" },
-    { label: "Live version", phone: "inline" },
+    { label: "Status", phone: "inline" },
     { label: "Last saved", phone: "hidden" },
   ]}
   empty="No templates yet"
@@ -45,7 +45,7 @@
     <td><a href={link("editor", template.name)}>{template.name}</a><small>{template.description}</small></td>
     <td class="nowrap">{tabsOf(template.channels).join(", ")}</td>
     <td>
-      {#if template.live}<Badge tone="success">{shortVersion(template.live)}</Badge>
+      {#if template.live}<Badge tone="success">Published</Badge>
       {:else if template.origin}<Badge dot={false}>{capitalize(describeOrigin(template.origin))}</Badge>
       {:else}<Badge tone="info">Not published</Badge>{/if}
       {#if template.origin && template.hasDraft}<small>Has a newer draft</small>{/if}
