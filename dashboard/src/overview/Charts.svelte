@@ -4,7 +4,7 @@
   import { listClasses } from "../api/categories";
   import type { Mark } from "../api/history";
   import type { Outcome, Outcomes } from "../api/outcomes";
-  import { router, withQuery } from "../shell/router.svelte";
+  import { linkWithQuery, router, withQuery } from "../shell/router.svelte";
   import Button from "../ui/Button.svelte";
   import Callout from "../ui/Callout.svelte";
   import Card from "../ui/Card.svelte";
@@ -45,12 +45,9 @@
   function noteOf(outcome: Outcome): string | undefined {
     if (!totals.sent || outcome === "sent" || outcome === "failed") return undefined;
     if (outcome === "delivered" && !totals.delivered) return "No receipts";
-    if (outcome === "delivered" && lacksReceipts) return "Others are unconfirmed";
+    if (outcome === "delivered" && lacksReceipts) return "Where confirmed";
     return `${formatRate(totals[outcome], totals.sent)} of sent`;
   }
-  const latency = $derived(
-    totals.p95_ms === null ? "" : `Median ${formatLatency(totals.p50_ms)}, p95 ${formatLatency(totals.p95_ms)}`,
-  );
   const axis = $derived({
     from: outcomes.from,
     stepMs: outcomes.step_ms,
@@ -72,6 +69,7 @@
       value={isUnconfirmed ? "–" : formatNumber(totals[value])}
       note={noteOf(value)}
       title={MEANINGS[value]}
+      href={value === "failed" ? linkWithQuery("dead-letters", { kind: "delivery" }) : undefined}
     />
   {/each}
   <Waiting />
@@ -88,12 +86,12 @@
       {...axis}
     />
   </Card>
-  <Card title="Latency" description={latency} hint="Until a provider accepts the message.">
+  <Card title="Latency" hint="Until a provider accepts the message.">
     <TimeChart
       label="Latency"
       series={[
-        { label: "Median", color: 1, values: group.p50_ms },
-        { label: "p95", color: 5, values: group.p95_ms },
+        { label: "Median", color: 1, values: group.p50_ms, summary: formatLatency(totals.p50_ms) },
+        { label: "p95", color: 5, values: group.p95_ms, summary: formatLatency(totals.p95_ms) },
       ]}
       format={formatLatency}
       empty="No messages in this period"

@@ -8,7 +8,6 @@
   import { capitalize, formatNumber, humanize } from "../ui/format";
   import Time from "../ui/Time.svelte";
   import TimeChart from "../ui/TimeChart.svelte";
-  import { intakeScope } from "./labels";
 
   let { history }: { history: CounterHistory } = $props();
 
@@ -32,7 +31,12 @@
 </script>
 
 <div class="halves">
-  <Card title="Requests" hint="Accepted {intakeScope(router.environment)}. The rest covers all environments.">
+  <Card
+    title="Requests"
+    hint="Accepted {router.environment === 'test'
+      ? 'is test traffic only'
+      : 'leaves out test traffic'}. The rest covers all environments."
+  >
     <TimeChart
       label="Requests"
       {series}

@@ -57,9 +57,6 @@
         {/if}
       </li>
     {/each}
-    {#if missed.value?.data.length}<li class="folded">
-        <Missed groups={missed.value.data} range={missedRange} />
-      </li>{/if}
     {#if shown.length < issues.length}
       <li class="folded">
         <button class="muted" onclick={() => (showsAll = true)}>
@@ -67,6 +64,9 @@
         </button>
       </li>
     {/if}
+    {#if missed.value?.data.length}<li class="folded">
+        <Missed groups={missed.value.data} range={missedRange} />
+      </li>{/if}
   </ul>
 {:else if missed.value?.data.length === 0}
   <p class="muted" data-tone="success"><CircleCheck size={16} />Nothing needs attention.</p>

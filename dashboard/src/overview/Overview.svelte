@@ -12,7 +12,6 @@
   import FirstSteps from "./FirstSteps.svelte";
   import { readNamedHistory } from "./history";
   import Issues from "./Issues.svelte";
-  import RightNow from "./RightNow.svelte";
 
   const MINUTES_BY_RANGE = new Map([
     ["1h", 60],
@@ -52,4 +51,3 @@
 </Load>
 {#if history.error}<ErrorState message={history.error.message} onretry={history.reload} />{/if}
 {#if history.value}<Events history={history.value} />{/if}
-{#if live.isReady}<RightNow />{/if}

@@ -34,7 +34,3 @@ export function formatRate(part: number, total: number): string {
 /** A message can arrive without any confirmation, so the rate of deliveries is a lower bound. */
 export const formatOutcomeRate = (outcome: string, part: number, total: number): string =>
   `${outcome === "delivered" && part < total ? "at least " : ""}${formatRate(part, total)}`;
-
-/** Says which notifications `withIntakeOf` counts. */
-export const intakeScope = (environment: string): string =>
-  environment === "test" ? "is test traffic only" : "leaves out test traffic";

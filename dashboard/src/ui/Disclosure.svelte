@@ -25,6 +25,7 @@
     color: var(--muted);
     font-size: var(--text-sm);
     font-weight: 500;
+    text-align: start;
     &:hover {
       color: var(--text);
     }
