@@ -55,11 +55,7 @@
     <div class="name">
       <h2>{name}</h2>
       <small>
-        {channel
-          ? [...new Set([channelLabel(channel), kind ?? []].flat())].join(" · ")
-          : isOutbox
-            ? "Test outbox, reaches nobody"
-            : "No longer configured"}
+        {channel ? (kind ?? channelLabel(channel)) : isOutbox ? "Test outbox, reaches nobody" : "No longer configured"}
       </small>
     </div>
     <div class="row end">

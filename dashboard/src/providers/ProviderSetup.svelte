@@ -92,7 +92,7 @@
       <dt>Set by</dt>
       <dd>{entry.read_only}, so it cannot be edited here</dd>
     {/if}
-    {#if placement && placement.index >= 0}
+    {#if placement && placement.index >= 0 && placement.order.length > 1}
       {const { channel, order } = $derived(placement)}
       <dt>{channelLabel(channel.name)} uses</dt>
       <dd class="row">
@@ -153,7 +153,7 @@
 
 <style>
   .facts {
-    align-items: center;
+    align-items: baseline;
   }
   /* Stays in the page, so that screen readers announce what appears in it. */
   [role="status"]:not(:has(*)) {

@@ -70,7 +70,10 @@
   ]);
 </script>
 
-<Card title={showsAddress ? `${channelLabel(channel)} to ${address}` : channelLabel(channel)}>
+<Card
+  title={showsAddress ? `${channelLabel(channel)} to ${address}` : channelLabel(channel)}
+  description="Provider: {delivery.provider}"
+>
   {#snippet actions()}<Actions label="More actions" size="sm" items={actionItems} />{/snippet}
   {#if message}<MessageView {message} />
     {#if message.template_data}<TemplateDataView data={message.template_data} />{/if}

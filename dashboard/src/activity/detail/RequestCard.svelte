@@ -1,6 +1,7 @@
 <!-- What the caller asked for. Its values link to the notifications that share them. -->
 <script lang="ts">
   import { isWaiting, type Names, type Notification } from "../../api/notifications";
+  import { shortVersion } from "../../editor/templates/labels";
   import StopDialog from "../../pauses/StopDialog.svelte";
   import { link, linkWithQuery } from "../../shell/router.svelte";
   import Actions from "../../ui/Actions.svelte";
@@ -53,7 +54,7 @@
       template && `${template.name} (${template.locale})`,
       linkWithQuery("activity", { template: template?.name }),
     )}
-    {@render fact("Template version", template?.version)}
+    {@render fact("Template version", template && shortVersion(template.version))}
     {@render fact("Brand", brand, linkWithQuery("activity", { brand }))}
     {@render fact("Recipient id", notification.recipient)}
     {@render fact("Reference", notification.reference)}

@@ -11,8 +11,6 @@
 <dl class="facts">
   <dt>Delivery id</dt>
   <dd><CopyId value={delivery.id} label="delivery id" /></dd>
-  <dt>Provider</dt>
-  <dd>{delivery.provider}</dd>
   {#if delivery.provider_ref}
     <dt>Provider's message id</dt>
     <dd><CopyId value={delivery.provider_ref} label="provider's message id" /></dd>
