@@ -15,7 +15,7 @@
 </script>
 
 <Card plain title="Audience">
-  <p>
+  <p class="wraps">
     <b>{plural(rows, "recipient")}.</b>
     <Sentence text={describeRule(rule)} />
   </p>
@@ -24,14 +24,14 @@
       {#if people.length}
         <Table label="Sample people" columns={["For example", "Address", ...attributeNames(people)]} rows={people}>
           {#snippet row({ recipient, name, email, phone, attributes })}
-            <td>
+            <td class="wraps">
               {name ?? personLabel(recipient, JSON.stringify([email, phone, attributes]))}{#if name}<small>
                   {recipient}
                 </small>{/if}
             </td>
-            <td>{email ?? phone ?? "–"}</td>
+            <td class="wraps">{email ?? phone ?? "–"}</td>
             {#each attributes as { value, hidden }, index (index)}
-              <td class={{ muted: value === null }}>{value ?? (hidden ? "Hidden" : "Not set")}</td>
+              <td class={["wraps", { muted: value === null }]}>{value ?? (hidden ? "Hidden" : "Not set")}</td>
             {/each}
           {/snippet}
         </Table>
@@ -39,10 +39,3 @@
     {/snippet}
   </Load>
 </Card>
-
-<style>
-  p,
-  td {
-    overflow-wrap: anywhere;
-  }
-</style>

@@ -42,7 +42,7 @@
         {const { id, name, progress } = $derived(broadcast)}
         {const { label, tone } = $derived(statusOf(broadcast))}
         {const total = $derived(totalRows(broadcast))}
-        <td class="name"><a href={link("broadcast", id)}>{name}</a><small>{broadcast.class}</small></td>
+        <td class="wraps"><a href={link("broadcast", id)}>{name}</a><small>{broadcast.class}</small></td>
         <td><Badge {tone}>{label}</Badge></td>
         <td>
           {#if isDraft(broadcast)}
@@ -52,7 +52,7 @@
           {:else if broadcast.state === "done" && progress.accepted && broadcasts.indexOf(broadcast) < MAX_WITH_RATES}
             <RateSummary {id} rows={total} />
           {:else if total}
-            <div class="progress">
+            <div class="stack" style:--gap="4px" style:max-width="220px">
               <span>
                 {formatNumber(progress.walked)} of {formatNumber(total)}
                 {#if progress.refused}<span class="muted">· {formatNumber(progress.refused)} rejected</span>{/if}
@@ -79,15 +79,3 @@
     </Table>
   {/snippet}
 </Load>
-
-<style>
-  .name {
-    overflow-wrap: anywhere;
-  }
-  .progress {
-    display: grid;
-    gap: 4px;
-    max-width: 220px;
-    font-variant-numeric: tabular-nums;
-  }
-</style>

@@ -57,8 +57,8 @@
   >
     {#snippet row({ column, value, key, rows, meaning, effect, undecided })}
       {const choice = $derived(pending[key] ?? (undecided ? "" : effect))}
-      <td class="text">{column}</td>
-      <td class="text">{value}</td>
+      <td class="wraps">{column}</td>
+      <td class="wraps">{value}</td>
       <td>{formatNumber(rows)}</td>
       <td>
         {#if undecided}<Badge tone="warning">{MEANINGS.unknown}</Badge>{:else}{MEANINGS[meaning]}{/if}
@@ -76,9 +76,3 @@
     {/snippet}
   </Table>
 </Card>
-
-<style>
-  .text {
-    overflow-wrap: anywhere;
-  }
-</style>

@@ -32,7 +32,7 @@
 />
 {#if draft.lacksHeader}
   <Callout tone="warning">{headerProblem}</Callout>
-  <div class="fields">
+  <div class="field-grid">
     <Field
       label="Heading of the address column"
       required
@@ -54,11 +54,3 @@
     Recipients, and choose “Some recipients”.
   </small>
 {/if}
-
-<style>
-  .fields {
-    display: grid;
-    grid-template-columns: repeat(auto-fill, minmax(210px, 1fr));
-    gap: 12px;
-  }
-</style>

@@ -13,7 +13,7 @@
 </script>
 
 <Disclosure label="File options">
-  <div class="fields">
+  <div class="field-grid">
     <Field label="Country of phone numbers" placeholder="Such as SE" maxlength={2} bind:value={options.country} />
     <SelectField label="Dates" options={DATE_ORDERS} bind:value={options.date_order} />
     <SelectField label="Decimal mark" options={DECIMALS} bind:value={options.decimal} />
@@ -21,11 +21,3 @@
     <Field label="Excel sheet" placeholder="The first" bind:value={options.sheet} />
   </div>
 </Disclosure>
-
-<style>
-  .fields {
-    display: grid;
-    grid-template-columns: repeat(auto-fill, minmax(210px, 1fr));
-    gap: 12px;
-  }
-</style>

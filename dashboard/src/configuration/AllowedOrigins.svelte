@@ -35,7 +35,7 @@
   {/snippet}
   {#if origins.includes("*")}<p>Any site. A page still needs a recipient’s token.</p>
   {:else if origins.length}
-    <ul>
+    <ul class="bare wraps">
       {#each origins as origin, index (index)}<li><code>{origin}</code></li>{/each}
     </ul>
   {:else}<p class="muted">None</p>{/if}
@@ -44,12 +44,3 @@
 </Card>
 
 {#if isOpen}<SettingDialog {title} {settings} {entry} fields={[ORIGINS_FIELD]} onclose={() => (isOpen = false)} />{/if}
-
-<style>
-  ul {
-    margin: 0;
-    padding: 0;
-    list-style: none;
-    overflow-wrap: anywhere;
-  }
-</style>

@@ -10,7 +10,7 @@
   const counts = $derived(figures.totals);
 </script>
 
-<ol aria-label="Funnel">
+<ol class="bare" aria-label="Funnel">
   {#each STAGES as { stage, label, meaning, color } (stage)}
     {const gap = $derived(gapIn(stage, counts, sends))}
     {const count = $derived(counts[stage])}
@@ -42,10 +42,7 @@
     display: grid;
     grid-template-columns: repeat(auto-fit, minmax(120px, 1fr));
     gap: 0 10px;
-    margin: 0;
-    padding: 0;
     font-size: var(--text-sm);
-    list-style: none;
   }
   li {
     display: grid;

@@ -55,7 +55,7 @@
       {/if}
     {/snippet}
     {#if marks.length}
-      <ol>
+      <ol class="bare">
         {#each showsAll ? marks : marks.slice(0, FIRST_EVENTS) as { at, what, why, who }, index (index)}
           <li>{why}<small>{capitalize(humanize(what))} · {who} · <Time {at} /></small></li>
         {/each}
@@ -71,9 +71,6 @@
   ol {
     display: grid;
     gap: 12px;
-    margin: 0;
-    padding: 0;
-    list-style: none;
   }
   li,
   p {

@@ -41,7 +41,7 @@
 </script>
 
 {#if issues.length || missed.value?.data.length}
-  <ul aria-label="Needs attention">
+  <ul class="bare" aria-label="Needs attention">
     {#each shown as { tone, text, to, query, outage }, index (index)}
       <li data-row data-tone={tone}>
         <a href={formatHash(router.owner, to, query)}>
@@ -75,13 +75,10 @@
 
 <style>
   ul {
-    margin: 0;
-    padding: 0;
     overflow: hidden;
     border: 1px solid var(--border);
     border-radius: var(--radius-lg);
     background: var(--surface);
-    list-style: none;
   }
   li[data-row] {
     display: flex;

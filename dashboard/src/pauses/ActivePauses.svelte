@@ -39,7 +39,7 @@
           {total(pause)}
           {#if pause.unsent_rows}<small>Including {plural(pause.unsent_rows, "unsent row")}</small>{/if}
         </td>
-        <td class="reason">{pause.why ?? "–"}<small>{nameOf(pause.by, names)}</small></td>
+        <td class="wraps">{pause.why ?? "–"}<small>{nameOf(pause.by, names)}</small></td>
         <td>
           <Time at={pause.since} />
           {#if pause.until}<small>Ends <Time at={pause.until} /></small>{/if}
@@ -79,9 +79,3 @@
     {#if data.length}<small>Messages scheduled for later are held too, and are counted once they are due.</small>{/if}
   {/snippet}
 </Load>
-
-<style>
-  .reason {
-    overflow-wrap: anywhere;
-  }
-</style>

@@ -55,7 +55,7 @@
           {const { what, name, label, count, broadcast } = $derived(source)}
           <td><Subject {what} {name} {label} /></td>
           <td>
-            <div class="volume">
+            <div class="stack" style:--gap="4px" style:max-width="220px">
               {#if broadcast}
                 {const { walked, left } = $derived(broadcast.progress)}
                 {plural(left, "row")} still to send
@@ -87,11 +87,3 @@
   </Load>
 </Card>
 {#if dialog}<StopDialog target={dialog.target} onclose={() => (dialog = undefined)} />{/if}
-
-<style>
-  .volume {
-    display: grid;
-    gap: 4px;
-    max-width: 220px;
-  }
-</style>

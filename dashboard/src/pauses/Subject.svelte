@@ -28,7 +28,7 @@
 </script>
 
 <div class="subject">
-  <span class="icon"><Icon size={15} /></span>
+  <span class="tile"><Icon size={15} /></span>
   <div>
     <b title={label === name ? undefined : name}>{label}</b>
     <small>
@@ -45,17 +45,6 @@
     align-items: center;
     gap: 12px;
     overflow-wrap: anywhere;
-  }
-  .icon {
-    display: grid;
-    flex: none;
-    place-items: center;
-    width: 32px;
-    height: 32px;
-    border: 1px solid var(--border);
-    border-radius: var(--radius);
-    background: var(--bg-subtle);
-    color: var(--muted);
   }
   b {
     font-weight: 500;

@@ -17,7 +17,7 @@
       .filter((line) => line && !line.startsWith("\\"));
 </script>
 
-<ul aria-label="Changes">
+<ul class="bare" aria-label="Changes">
   {#each changes as { kind, name, action, diff } (`${kind}/${name}`)}
     <li>
       <details open={action === "update"}>
@@ -42,13 +42,10 @@
 <style>
   ul {
     max-height: 40vh;
-    margin: 0;
-    padding: 0;
     overflow-y: auto;
     border: 1px solid var(--border);
     border-radius: var(--radius);
     font-size: var(--text-sm);
-    list-style: none;
   }
   li + li,
   .mono {

@@ -43,7 +43,7 @@
       <Badge tone={kind === "hard_bounce" || kind === "complaint" ? "danger" : "neutral"}>
         {suppressionLabel(kind)}{category ? `: ${category}` : ""}
       </Badge>
-      <span class="note">{note}</span>
+      <span class="wraps">{note}</span>
     </div>
     {#each except ?? [] as { category, brand }, index (index)}<small>
         Except {category}{brand ? ` in ${brand}` : ""}
@@ -75,9 +75,3 @@
 
 {#if rows}<Table label="Suppressions" {columns} {rows} {row} {empty} />
 {:else}<PagedTable label="Suppressions" {load} {columns} {row} {empty} />{/if}
-
-<style>
-  .note {
-    overflow-wrap: anywhere;
-  }
-</style>

@@ -13,11 +13,5 @@
 
 {#if description}
   {#each description.split(ID) as part, index (index)}{#if index % 2}<ActorName id={part} />{:else}{part}{/if}{/each}
-  <small class="mono">{entry}</small>
+  <small class="mono wraps">{entry}</small>
 {:else}{capitalize(entry)}{/if}
-
-<style>
-  small {
-    overflow-wrap: anywhere;
-  }
-</style>

@@ -16,7 +16,7 @@
 </script>
 
 {#if bars.length}
-  <ul>
+  <ul class="bare">
     {#each bars as { label, count, note }, index (index)}
       <li>
         <div class="bar" style:--share="{(100 * count) / largest}%">
@@ -33,10 +33,7 @@
     display: grid;
     grid-template-columns: minmax(0, 1fr);
     gap: 4px;
-    margin: 0;
-    padding: 0;
     font-size: var(--text-sm);
-    list-style: none;
   }
   .bar {
     display: flex;

@@ -124,12 +124,4 @@
       color: var(--text);
     }
   }
-  .busy :global(svg) {
-    animation: spin 1s linear infinite;
-  }
-  @keyframes spin {
-    to {
-      rotate: 1turn;
-    }
-  }
 </style>

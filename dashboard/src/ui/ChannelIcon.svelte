@@ -9,7 +9,7 @@
 </script>
 
 {#if labelled}<span class="channel"><Icon size={15} />{name}</span>
-{:else}<span class={["channel", { tile }]} role="img" aria-label={name} title={name}><Icon size={15} /></span>{/if}
+{:else}<span class={tile ? "tile" : "channel"} role="img" aria-label={name} title={name}><Icon size={15} /></span>{/if}
 
 <style>
   .channel {
@@ -22,13 +22,5 @@
     :global(svg) {
       color: var(--muted);
     }
-  }
-  .tile {
-    justify-content: center;
-    width: 32px;
-    height: 32px;
-    border: 1px solid var(--border);
-    border-radius: var(--radius);
-    background: var(--bg-subtle);
   }
 </style>

@@ -84,12 +84,4 @@
     opacity: 0;
     cursor: pointer;
   }
-  .busy > :global(svg) {
-    animation: spin 1s linear infinite;
-  }
-  @keyframes spin {
-    to {
-      rotate: 1turn;
-    }
-  }
 </style>

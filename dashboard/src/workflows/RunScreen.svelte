@@ -43,7 +43,7 @@
       </PageHeader>
       <div class="split">
         <Card title="Steps">
-          <ol class="run-steps">
+          <ol class="run-steps bare">
             {#if run.items.length}
               <li>
                 <StepIcon kind="batch" />

@@ -7,4 +7,4 @@
   const Icon = $derived(KINDS[kind].icon);
 </script>
 
-<span class="step-icon {kind}"><Icon size="55%" /></span>
+<span class="tile step-icon {kind}"><Icon size="55%" /></span>

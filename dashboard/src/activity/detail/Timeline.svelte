@@ -8,7 +8,7 @@
   let { entries, names }: { entries: TimelineEntry[]; names?: Names } = $props();
 </script>
 
-<ol aria-label="Timeline">
+<ol class="bare" aria-label="Timeline">
   {#each entries as entry, index (index)}
     {const { title, tone, source } = $derived(describeEntry(entry, (id) => nameOf(names, id)))}
     <li data-tone={tone}>
@@ -26,10 +26,7 @@
 
 <style>
   ol {
-    margin: 0;
-    padding: 0;
     font-size: var(--text-sm);
-    list-style: none;
   }
   li {
     position: relative;

@@ -1,6 +1,7 @@
 <!-- A template's problems, each with a link to its place in the source. -->
 <script lang="ts">
   import type { Files, Finding } from "../../api/templates";
+  import Sentence from "../../ui/Sentence.svelte";
   import StatusBadge from "../../ui/StatusBadge.svelte";
 
   let { findings, files, onreveal }: { findings: Finding[]; files: Files; onreveal: (finding: Finding) => void } =
@@ -16,9 +17,7 @@
         <StatusBadge state={finding.level} />
         {#if finding.file in files}<button class="quiet" onclick={() => onreveal(finding)}>{place}</button>
         {:else}<code>{place}</code>{/if}
-        {#each finding.message.split(/`([^`]*)`/) as part, index (index)}
-          {#if index % 2}<code>{part}</code>{:else}{part}{/if}
-        {/each}
+        <Sentence text={finding.message} />
       </li>
     {/each}
   </ul>

@@ -100,7 +100,7 @@
 
 <div class="column" {hidden}>
   <section class="pane source" aria-label="Source">
-    <div class="files" role="group" aria-label="Files">
+    <div class="files tabs" role="group" aria-label="Files">
       {#each tabs as tab (tab)}
         {const hasError = $derived(findings.some(({ file, level }) => file === tab && level === "error"))}
         <button aria-pressed={tab === path} class={{ error: hasError }} onclick={() => select(tab)}>

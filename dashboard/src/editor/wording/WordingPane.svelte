@@ -84,7 +84,7 @@
 
 <section class="pane" aria-label="Wording" {hidden}>
   <div class="top">
-    <div class="files" role="group" aria-label="Channels">
+    <div class="files tabs" role="group" aria-label="Channels">
       {#each channels as name (name)}
         {const hasError = $derived(findings.some((finding) => finding.level === "error" && isIn(name, finding)))}
         <button aria-pressed={name === channel} class={{ error: hasError }} onclick={() => (tab = tabOf(name))}>

@@ -65,7 +65,7 @@
   <Card plain title="Columns" description="To use another column in rules and templates, read it as an attribute.">
     <Table label="Columns" columns={["Column in the file", { label: "Read as", width: "40%" }]} rows={draft.columns}>
       {#snippet row({ name, use }: Column)}
-        <td class="name">{name}</td>
+        <td class="wraps">{name}</td>
         <td>
           <Select
             aria-label="Read {name} as"
@@ -98,9 +98,3 @@
   {/if}
 {/if}
 <FileOptions bind:options={draft.options} />
-
-<style>
-  .name {
-    overflow-wrap: anywhere;
-  }
-</style>
