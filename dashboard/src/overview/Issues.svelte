@@ -7,12 +7,13 @@
   import { readMissed } from "../api/missed";
   import { listFailedRuns } from "../api/workflows";
   import { retryNow } from "../providers/actions";
-  import DivertButton from "../providers/DivertButton.svelte";
+  import { divertItem } from "../providers/divert";
   import { live } from "../shell/live.svelte";
   import { formatHash } from "../shell/location";
   import { router } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
-  import ActionButton from "../ui/ActionButton.svelte";
+  import Actions from "../ui/Actions.svelte";
+  import { buttonFor } from "../ui/confirm.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
   import { plural } from "../ui/format";
   import { Resource } from "../ui/resource.svelte";
@@ -49,10 +50,13 @@
           <span><span class="sr-only">{tone === "danger" ? "Urgent:" : "Warning:"}</span> {text}</span>
           <ChevronRight size={15} />
         </a>
-        {#if outage}
+        {#if outage && can("operate")}
           <div class="row remedies">
-            <DivertButton provider={outage} />
-            <ActionButton {...retryNow(outage.name)} size="sm" />
+            <Actions
+              label="Recover"
+              size="sm"
+              items={[divertItem(outage, "primary"), buttonFor(retryNow(outage.name), "operate")]}
+            />
           </div>
         {/if}
       </li>

@@ -3,7 +3,6 @@
   import type { Entry, Settings } from "../api/settings";
   import { live } from "../shell/live.svelte";
   import { link } from "../shell/router.svelte";
-  import ActionButton from "../ui/ActionButton.svelte";
   import Actions from "../ui/Actions.svelte";
   import Badge from "../ui/Badge.svelte";
   import Callout from "../ui/Callout.svelte";
@@ -15,10 +14,9 @@
   import Stat from "../ui/Stat.svelte";
   import Time from "../ui/Time.svelte";
   import type { MenuEntry } from "../ui/types";
-  import { acknowledge, recoveryActions, trafficActions } from "./actions";
+  import { recoveryItems, trafficActions } from "./actions";
   import Backlog from "./Backlog.svelte";
-  import { confirmDivert, divertLabel } from "./divert";
-  import DivertButton from "./DivertButton.svelte";
+  import { divertItem } from "./divert";
   import ProviderSetup from "./ProviderSetup.svelte";
   import type { ProviderStatus } from "./status";
 
@@ -42,9 +40,8 @@
   const kind = $derived(settings?.forms.find(({ kind }) => kind === entry?.values.kind)?.title);
   const actionItems = $derived<MenuEntry[]>([
     ...(setup?.setupItems() ?? []),
-    !!divertLabel(provider) && { label: "Divert", permission: "operate", onselect: () => confirmDivert(provider) },
+    !isDown && divertItem(provider),
     ...trafficActions(provider).map((action) => menuItemFor(action, "operate")),
-    isDown && menuItemFor(acknowledge(name), "operate"),
     ...(setup?.removalItems() ?? []),
   ]);
 </script>
@@ -83,8 +80,7 @@
       {/if}
       Messages wait, and are sent once this is fixed unless they expire first.
       <div class="row recovery">
-        <DivertButton {provider} />
-        {#each recoveryActions(provider) as action (action.label)}<ActionButton {...action} size="sm" />{/each}
+        <Actions label="Recover {name}" size="sm" items={[divertItem(provider, "primary"), ...recoveryItems(name)]} />
       </div>
     </Callout>
   {/if}

@@ -1,7 +1,8 @@
 // What an operator can do about a provider.
 import { request } from "../api/client";
-import { confirmAction, type Action } from "../ui/confirm.svelte";
+import { buttonFor, confirmAction, menuItemFor, type Action } from "../ui/confirm.svelte";
 import { formatNumber } from "../ui/format";
+import type { MenuItem } from "../ui/types";
 import type { ProviderStatus } from "./status";
 
 const RELOAD: Action = {
@@ -32,22 +33,25 @@ export const retryNow = (name: string): Action => ({
   run: override(name, "try_one"),
 });
 
-/** The ways to deal with a provider that is down. */
-export const recoveryActions = ({ name }: ProviderStatus): Action[] => [
-  retryNow(name),
-  {
-    ...RELOAD,
-    label: "Reload credentials",
-    description: `If its key is in a file, correct that first. ${RELOAD.description}`,
-  },
-];
+const RELOAD_CREDENTIALS: Action = {
+  ...RELOAD,
+  label: "Reload credentials",
+  description: `If its key is in a file, correct that first. ${RELOAD.description}`,
+};
 
-export const acknowledge = (name: string): Action => ({
+const acknowledge = (name: string): Action => ({
   label: "Acknowledge",
   description: "Your reason is shown on the overview as a note for other operators.",
   run: (confirmation) =>
     request("POST", "/admin/api/notes", { ...confirmation, body: { why: `${name}: ${confirmation.why}` } }),
 });
+
+/** The ways to deal with a provider that is down. */
+export const recoveryItems = (name: string): MenuItem[] => [
+  buttonFor(retryNow(name), "operate"),
+  buttonFor(RELOAD_CREDENTIALS, "operate"),
+  menuItemFor(acknowledge(name), "operate"),
+];
 
 export function trafficActions(provider: ProviderStatus): Action[] {
   const { name, isPaused, waiting } = provider;

@@ -4,14 +4,20 @@ import { request, toApiError } from "../api/client";
 import { confirmAction, type ActionField } from "../ui/confirm.svelte";
 import { formatNumber, plural } from "../ui/format";
 import { toast } from "../ui/toast.svelte";
+import type { MenuEntry } from "../ui/types";
 import type { ProviderStatus } from "./status";
 
-/** Returns nothing if there is no other provider, or nothing is left to divert. */
-export function divertLabel({ override, standIns, backups, waiting }: ProviderStatus): string | undefined {
+function divertLabel({ override, standIns, backups, waiting }: ProviderStatus): string | undefined {
   const targets = standIns.length ? standIns : backups;
   if (!targets.length) return undefined;
   if (override.diverted) return waiting && !override.diverts_unconfirmed ? "Move the waiting messages" : undefined;
   return targets.length > 1 ? "Switch provider" : `Switch to ${targets.join()}`;
+}
+
+/** Returns nothing if there is no other provider, or nothing is left to divert. */
+export function divertItem(provider: ProviderStatus, button?: "primary"): MenuEntry {
+  const label = divertLabel(provider);
+  return !!label && { label, button, permission: "operate", onselect: () => confirmDivert(provider) };
 }
 
 function describeBacklog(name: string, { diversion, is_sample, counted }: Backlog): string {
@@ -41,7 +47,7 @@ function fieldsFor({ standIns, backups, override }: ProviderStatus, { diversion 
   return fields;
 }
 
-export async function confirmDivert(provider: ProviderStatus): Promise<void> {
+async function confirmDivert(provider: ProviderStatus): Promise<void> {
   const { name, standIns, backups, isPaused, override } = provider;
   const backlog = await readBacklog(name).catch((error: unknown) => toast(toApiError(error).message, "danger"));
   if (!backlog) return;

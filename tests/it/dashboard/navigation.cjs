@@ -141,7 +141,9 @@ async function viewerSeesOnlyWhatTheRoleAllows(stage) {
   await open("providers");
   await sees("Circuit open");
   assert.equal(await page.locator("main button:enabled:not([aria-haspopup])").count(), 0);
-  assert(await page.getByRole("button", { name: "Retry now · Operator role" }).isDisabled());
+  await click("Recover ios");
+  assert(await page.getByRole("menuitem", { name: "Retry now Operator role" }).isDisabled());
+  await page.keyboard.press("Escape");
   await click("Recipients");
   await showsScreen(page, "Topics");
   await click("Settings");
