@@ -19,6 +19,14 @@ export interface CounterHistory {
   marks: Mark[];
 }
 
+export const MINUTES_BY_RANGE = new Map([
+  ["1h", 60],
+  ["24h", 1440],
+  ["7d", 10_080],
+  ["30d", 43_200],
+  ["90d", 129_600],
+]);
+
 export async function readCounterHistory(minutes: number): Promise<CounterHistory> {
   const history = await get<CounterHistory>(`/admin/api/history/${minutes}`);
   return { ...history, marks: history.marks.filter(({ at }) => at >= history.from) };

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { MINUTES_BY_RANGE } from "../api/history";
   import { readOutcomes } from "../api/outcomes";
   import { live } from "../shell/live.svelte";
   import { navigate, router, withQuery } from "../shell/router.svelte";
@@ -13,13 +14,6 @@
   import { readNamedHistory } from "./history";
   import Issues from "./Issues.svelte";
 
-  const MINUTES_BY_RANGE = new Map([
-    ["1h", 60],
-    ["24h", 1440],
-    ["7d", 10_080],
-    ["30d", 43_200],
-    ["90d", 129_600],
-  ]);
   /** Ranges that older links name, and the shortest one that covers each. */
   const ALIASES = new Map([
     ["6h", "24h"],

@@ -27,14 +27,12 @@
 
 <Card title="Got it twice?">
   {#each shown.slice(0, MAX_FINDINGS) as { verdict, text, other }, index (index)}
-    <div class="finding">
+    <div class="finding wraps">
       <Badge tone={findings.length ? "warning" : "neutral"}>{verdict}</Badge>
-      {#if text}
-        <p>
-          {text}
-          {#if other}<a href={link("notification", other)}>Open the other notification</a>{/if}
-        </p>
-      {/if}
+      <p>
+        {text}
+        {#if other}<a href={link("notification", other)}>Open the other notification</a>{/if}
+      </p>
     </div>
   {/each}
   {#if shown.length > MAX_FINDINGS}<small>And {shown.length - MAX_FINDINGS} more.</small>{/if}
@@ -47,10 +45,6 @@
 
 <style>
   .finding {
-    display: grid;
-    justify-items: start;
-    gap: 6px;
     font-size: var(--text-sm);
-    overflow-wrap: anywhere;
   }
 </style>

@@ -1,7 +1,7 @@
 <!-- Every template with its counts. `templates/name[/locale]` opens the samples of a folder or built-in one. -->
 <script lang="ts">
   import { mergeCounters, sumCounters } from "../../api/counters";
-  import { readCounterHistory } from "../../api/history";
+  import { MINUTES_BY_RANGE, readCounterHistory } from "../../api/history";
   import { listFolderTemplates, listTemplates, type FolderTemplate } from "../../api/templates";
   import { link, linkWithQuery, navigate, router } from "../../shell/router.svelte";
   import Badge from "../../ui/Badge.svelte";
@@ -15,12 +15,6 @@
   import type { Column } from "../../ui/types";
   import Samples from "./Samples.svelte";
 
-  const MINUTES_BY_RANGE = new Map([
-    ["1h", 60],
-    ["24h", 1440],
-    ["7d", 10_080],
-    ["90d", 129_600],
-  ]);
   const STATES_BY_COLUMN = {
     Requested: ["asked"],
     Accepted: ["accepted", "delivered"],

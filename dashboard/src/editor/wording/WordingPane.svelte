@@ -194,11 +194,11 @@
     display: flex;
     flex-wrap: wrap;
     align-items: center;
-    padding: 0 8px 0 4px;
+    padding: 0 8px 0 0;
     border-bottom: 1px solid var(--border);
     .files {
       margin-right: auto;
-      border: 0;
+      box-shadow: none;
     }
   }
   .form {
