@@ -70,7 +70,6 @@ export interface Snapshot {
   findings: string[];
   store: { at: string; durability: string };
   lanes: Lane[];
-  unknown: number;
   parked: number;
   restored_at: number | null;
   held_back: number;

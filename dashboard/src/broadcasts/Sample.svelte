@@ -1,6 +1,6 @@
 <!-- The first rows' messages, as their recipients would see them. They are rendered once, because that can be audited. -->
 <script lang="ts">
-  import { untrack } from "svelte";
+  import { onMount } from "svelte";
   import type { Samples } from "../api/broadcasts";
   import { toApiError } from "../api/errors";
   import Card from "../ui/Card.svelte";
@@ -12,44 +12,32 @@
 
   let { title, load, empty }: { title: string; load: () => Promise<Samples>; empty: string } = $props();
 
-  let sample = $state.raw(untrack(() => load()));
+  let sample = $state.raw<Samples>();
+  let problem = $state("");
   let position = $state("0");
-  let isMasked = $state(false);
-  $effect(
-    () =>
-      void sample.then(
-        ({ masked }) => (isMasked = masked),
-        () => {},
-      ),
+
+  const rows = $derived(sample?.data ?? []);
+  const row = $derived(rows[Number(position)]);
+  const options = $derived(
+    rows.map(({ line }, index) => ({
+      value: `${index}`,
+      label: line === null ? `Example ${index + 1}` : `Row ${line}`,
+    })),
   );
+
+  async function render() {
+    problem = "";
+    sample = await load().catch((error) => void (problem = toApiError(error).message));
+  }
+  onMount(render);
 </script>
 
-<Card
-  {title}
-  hint={isMasked ? "Names are samples, and other personal values are masked. Recipients see their own." : undefined}
->
+<Card {title} hint={sample?.masked ? "Names are samples, and other personal values are masked." : undefined}>
   {#snippet actions()}
-    {#await sample.then( ({ data }) => data, () => [] ) then rows}
-      {#if rows.length > 1}
-        <Segmented
-          label="Row"
-          options={rows.map(({ line }, index) => ({
-            value: `${index}`,
-            label: line === null ? `Example ${index + 1}` : `Row ${line}`,
-          }))}
-          bind:value={position}
-        />
-      {/if}
-    {/await}
+    {#if rows.length > 1}<Segmented label="Row" {options} bind:value={position} />{/if}
   {/snippet}
-  {#await sample}
-    <Skeleton />
-  {:then { data: rows }}
-    {const row = $derived(rows[Number(position)])}
-    {#if row}
-      <MessageView message={row.message} />
-    {:else}<EmptyState title={empty} compact />{/if}
-  {:catch error}
-    <ErrorState message={toApiError(error).message} onretry={() => (sample = load())} />
-  {/await}
+  {#if problem}<ErrorState message={problem} onretry={render} />
+  {:else if !sample}<Skeleton />
+  {:else if row}<MessageView message={row.message} />
+  {:else}<EmptyState title={empty} compact />{/if}
 </Card>

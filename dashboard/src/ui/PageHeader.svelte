@@ -3,7 +3,7 @@
   import ChevronLeft from "@lucide/svelte/icons/chevron-left";
   import type { Snippet } from "svelte";
   import { link, router } from "../shell/router.svelte";
-  import { tabsOf } from "../shell/routes";
+  import { tabsOf, type Route } from "../shell/routes";
   import Tabs from "./Tabs.svelte";
 
   interface Props {
@@ -20,20 +20,14 @@
 
   const { section, group, name, parent } = $derived(router.route);
   const pagesByGroup = $derived(Map.groupBy(tabsOf(section), (page) => page.group));
-  const groups = $derived(
-    [...pagesByGroup].map(([label = "", [first]]) => ({
-      label,
-      href: link(first?.name ?? ""),
-      isCurrent: label === group,
-    })),
-  );
-  const tabs = $derived(
-    (pagesByGroup.get(group) ?? []).map((page) => ({
-      label: page.title,
-      href: link(page.name),
-      isCurrent: page.name === (parent ?? name),
-    })),
-  );
+  const tabTo = (label: string, page?: Route, isCurrent = false) => ({
+    label,
+    href: link(page?.name ?? ""),
+    isCurrent,
+  });
+  const groups = $derived([...pagesByGroup].map(([label = "", [first]]) => tabTo(label, first, label === group)));
+  const pages = $derived(pagesByGroup.get(group) ?? []);
+  const tabs = $derived(pages.map((page) => tabTo(page.title, page, page.name === (parent ?? name))));
 </script>
 
 <div class="page-header">

@@ -189,12 +189,10 @@ export class WorkflowDraft {
     this.stored = stored;
     this.#saved = stored?.definition ?? this.live?.source ?? EMPTY_WORKFLOW;
     this.#basedOn = (stored ? stored.based_on : this.live?.version) ?? null;
-    // A new workflow has no steps yet. That is no mistake, and it cannot be published anyway.
-    const isExpected = ({ field }: { field: string }) => field === "/steps" && stored?.definition.steps?.length === 0;
-    this.copy.problems =
-      stored?.problems
-        .filter((problem) => !isExpected(problem))
-        .map((problem) => locateProblem(stored.definition, problem)) ?? [];
+    const problems = stored?.problems.map((problem) => locateProblem(stored.definition, problem)) ?? [];
+    // That a new workflow has no steps yet is no mistake.
+    const isEmpty = stored?.definition.steps?.length === 0;
+    this.copy.problems = problems.filter(({ field }) => !isEmpty || field !== "steps");
   }
 
   #startFromLive(): void {
