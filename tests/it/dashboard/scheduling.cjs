@@ -18,13 +18,13 @@ async function schedules(stage) {
   await page.getByRole("radio", { name: "A topic" }).check();
   await field("Topic").fill("readers");
   await click("Continue");
-  await sees("Hello G…");
+  await sees("Hello Alex Sample");
   assert.doesNotMatch(await page.locator("main").innerText(), /Hopper|grace@/);
   await click("Schedule broadcast");
   await page.locator("dialog[open]").getByRole("button", { name: "Schedule" }).waitFor();
   await confirm("");
   await sees("Spring news was scheduled");
-  await sees("Hello G…");
+  await sees("Hello Alex Sample");
   await sees("they subscribe to the topic “readers”");
   assert.equal(await page.locator("iframe").evaluate((frame) => frame.clientWidth), 680, "a desktop's width");
   await checkScreen(stage, "broadcast-scheduled");

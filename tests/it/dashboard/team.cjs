@@ -189,7 +189,7 @@ async function greetsTheUsersOfOneApp(stage) {
   await page.getByRole("radio", { name: "A topic" }).check();
   await field("Topic").fill("offers");
   await click("Continue");
-  await sees("Hi I…");
+  await sees("Hi Alex Sample");
   await sees("The template needs the variable “name”");
   assert.match(await page.getByRole("main").innerText(), /Will be sent\s+1\s.*No address\s+1\s+Rejected\s+1/s);
   await stage.picture("one-app-review");

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use crate::broadcasts::{CSV, audience_csv, broadcast_request, start_fan_out, wait_for_state};
 use crate::test_app::{ALL_PERMISSIONS, api_key_record};
 use crate::test_dashboard::{User, dashboard_app};
+use crate::workflow_authoring::Author;
 
 /// Creates a broadcast with an uploaded audience, and returns its id.
 pub async fn create_with_audience(operator: &User<'_>, row_count: u32) -> String {
@@ -26,6 +27,22 @@ pub async fn create_with_audience(operator: &User<'_>, row_count: u32) -> String
     let response = upload_request.send().await;
     assert_eq!(response.json()["broadcast"]["rows"], row_count, "{}", response.text);
     id
+}
+
+#[tokio::test]
+async fn a_masked_sample_greets_a_sample_name_and_masks_other_values() {
+    let app = dashboard_app().await;
+    Author::new(&app, "live").await.publish_note("Hello {{ first_name }} in {{ city }}").await;
+    let manager = app.sign_in(Role::Manager).await;
+    let request = json!({"name": "news", "notification": {"class": "marketing", "template": "note"}});
+    let created = manager.request(Method::POST, "/v1/broadcasts").idempotency_key("news").json(&request).send().await;
+    let id = created.json()["id"].as_str().unwrap().to_owned();
+    let mut upload = manager.request(Method::PUT, &format!("/v1/broadcasts/{id}/audience")).header("content-type", CSV);
+    upload.builder = upload.builder.body("email,first_name,city\nh@example.com,Hanna,Lund\ni@example.com,Ivar,Ystad\n");
+    assert_eq!(upload.send().await.json()["broadcast"]["rows"], 2);
+    let sample = manager.post(&format!("/admin/api/broadcasts/{id}/sample"), json!({})).await.to_string();
+    assert!(sample.contains("Hello Alex in L…") && sample.contains("Hello Dana in Y…"), "{sample}");
+    assert!(!sample.contains("Hanna") && !sample.contains("Ivar"), "{sample}");
 }
 
 #[tokio::test]

@@ -13,6 +13,10 @@ use serde_json::{Map, Value};
 
 use crate::masking::{MIN_SHARED_BY, mask_text};
 
+/// Stand-ins for names, so that a greeting reads as it will for a recipient. They do not depend on the real name.
+const SAMPLE_FIRST_NAMES: [&str; 3] = ["Alex", "Dana", "Sam"];
+const SAMPLE_LAST_NAME: &str = "Sample";
+
 /// How many rows have each value, by the value's name and its JSON.
 struct ValueCounts(BTreeMap<(String, String), u64>);
 
@@ -61,6 +65,24 @@ fn mask_string(text: &mut String) {
     }
 }
 
+/// Returns the stand-in for a variable or an attribute that holds a person's name.
+fn sample_name(variable: &str, first_name: &str) -> Option<String> {
+    match variable {
+        "name" | "full_name" => Some(format!("{first_name} {SAMPLE_LAST_NAME}")),
+        "first_name" => Some(first_name.to_owned()),
+        "last_name" => Some(SAMPLE_LAST_NAME.to_owned()),
+        _ => None,
+    }
+}
+
+/// An empty name stays empty, so that the sample shows the gap or the template's fallback.
+fn mask_variable(variable: &str, text: &mut String, first_name: &str) {
+    match sample_name(variable, first_name) {
+        Some(name) if !text.is_empty() => *text = name,
+        _ => mask_string(text),
+    }
+}
+
 fn mask_destinations(inputs: &mut RenderInputs) {
     let to = &mut inputs.to;
     to.recipient = to.recipient.as_deref().map(mask_text);
@@ -74,15 +96,15 @@ fn mask_destinations(inputs: &mut RenderInputs) {
 /// Keeps the values that `shared_data` gives to all rows, and those that several rows have in common.
 pub(super) fn mask_inputs(rows: Vec<&mut RenderInputs>, shared_data: &Value) {
     let counts = ValueCounts::new(&rows);
-    for inputs in rows {
+    for (inputs, first_name) in rows.into_iter().zip(SAMPLE_FIRST_NAMES.into_iter().cycle()) {
         mask_destinations(inputs);
         for person in inputs.people.iter_mut().flat_map(|people| &mut people.recipient) {
             person.id = mask_text(&person.id);
-            person.name = person.name.as_deref().map(mask_text);
+            person.name = person.name.as_ref().and(sample_name("name", first_name));
             person.avatar_url = None;
             for (name, text) in &mut person.attributes {
                 if !counts.is_common(name, &text.as_str().into()) {
-                    mask_string(text);
+                    mask_variable(name, text, first_name);
                 }
             }
         }
@@ -92,7 +114,10 @@ pub(super) fn mask_inputs(rows: Vec<&mut RenderInputs>, shared_data: &Value) {
             let is_typed_cell = cells.as_ref().is_some_and(|cells| cells.values.contains_key(name))
                 && value.as_str().is_some_and(|text| !may_be_address(text));
             if !is_typed_cell && shared_data.get(name) != Some(value) && !counts.is_common(name, value) {
-                mask_value(value);
+                match value {
+                    Value::String(text) => mask_variable(name, text, first_name),
+                    _ => mask_value(value),
+                }
                 cells.iter_mut().for_each(|cells| drop(cells.values.remove(name)));
             }
         }
