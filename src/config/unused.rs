@@ -148,7 +148,7 @@ impl UnusedSettings<'_> {
                 if listed.is_empty() { format!(", so every {kind} message {fate}") } else { String::new() };
             self.warnings.push(ConfigWarning {
                 key: format!("providers.{name}"),
-                message: format!("is unused: no [channels.<kind>] section has providers = [\"{name}\"]{consequence}"),
+                message: format!("is unused: channels.{kind}.providers does not list it{consequence}"),
                 is_serious: listed.is_empty(),
             });
         }

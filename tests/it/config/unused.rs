@@ -80,6 +80,12 @@ fn a_setting_that_another_replaces_is_reported() {
 }
 
 #[test]
+fn an_unused_provider_is_described_without_assuming_a_file() {
+    let message = ConfigDir::new().load(SMTP).unwrap().warnings().remove(0).message;
+    assert!(message.starts_with("is unused: channels.email.providers does not list it, so every email"), "{message}");
+}
+
+#[test]
 fn a_copy_of_the_defaults_has_no_warnings() {
     assert_eq!(ConfigDir::new().load(DEFAULTS).unwrap().warnings(), []);
 }
