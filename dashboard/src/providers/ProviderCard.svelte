@@ -40,7 +40,7 @@
   const kind = $derived(settings?.forms.find(({ kind }) => kind === entry?.values.kind)?.title);
   const actionItems = $derived<MenuEntry[]>([
     ...(setup?.setupItems() ?? []),
-    !isDown && divertItem(provider),
+    divertItem(provider),
     ...trafficActions(provider).map((action) => menuItemFor(action, "operate")),
     ...(setup?.removalItems() ?? []),
   ]);

@@ -17,7 +17,14 @@ function divertLabel({ override, standIns, backups, waiting }: ProviderStatus): 
 /** Returns nothing if there is no other provider, or nothing is left to divert. */
 export function divertItem(provider: ProviderStatus, button?: "primary"): MenuEntry {
   const label = divertLabel(provider);
-  return !!label && { label, button, permission: "operate", onselect: () => confirmDivert(provider) };
+  return (
+    !!label && {
+      label: button ? label : "Divert",
+      button,
+      permission: "operate",
+      onselect: () => confirmDivert(provider),
+    }
+  );
 }
 
 function describeBacklog(name: string, { diversion, is_sample, counted }: Backlog): string {
