@@ -221,7 +221,8 @@ async function showsErrorsAtTheirLine(stage) {
   await button("text.txt:2").first().waitFor();
   await button("Publish").click();
   await dialog.getByText("Warning: it uses carrier").waitFor();
-  await dialog.getByText(/^Error:\s+text.txt\s*: .*carrier/).waitFor();
+  await dialog.getByText("Error: text.txt: the sample cannot be rendered").waitFor();
+  await dialog.getByText("Warning: de/sms.txt: not translated").waitFor();
   assert.equal(await dialog.getByText("has a lint error").count(), 0);
   await dialog.getByText("Messages that are already waiting, such as scheduled ones, keep the old version.").waitFor();
   await confirm();
@@ -246,6 +247,9 @@ async function rollsBack(stage) {
   await button("Edit").click();
   await button("notify").waitFor();
   assert.deepEqual(await page.locator(".notice").allInnerTexts(), []);
+  await stage.publishEmail("winter_sale", { "subject.txt": "Sale", "text.txt": "Sale" });
+  await open("templates");
+  await page.getByRole("row", { name: /^winter_sale 0 0/ }).waitFor();
   // The editor opens what is live, not the newer version that was rolled back.
   await open("editor");
   assert.doesNotMatch(await page.getByRole("row", { name: /^parcel/ }).innerText(), /newer/);

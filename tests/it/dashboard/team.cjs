@@ -161,7 +161,9 @@ async function broadcasts(stage) {
   for (const id of ["x", "t1", "t2"]) await until(`it is sent to ${id}`, () => received(id));
   assert.deepEqual([await received("w"), await received("u")], [0, 0]);
   await sees("Results");
-  assert(await page.getByRole("button", { name: "Stop…" }).isDisabled());
+  await click("More actions");
+  assert(await page.getByRole("menuitem", { name: "Stop…" }).isDisabled());
+  await page.keyboard.press("Escape");
 }
 
 async function greetsTheUsersOfOneApp(stage) {
