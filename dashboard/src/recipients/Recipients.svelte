@@ -9,7 +9,6 @@
   import UserPlus from "@lucide/svelte/icons/user-plus";
   import { link, navigate } from "../shell/router.svelte";
   import Actions from "../ui/Actions.svelte";
-  import Button from "../ui/Button.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
   import { can } from "../shell/session.svelte";
   import SearchInput from "../ui/SearchInput.svelte";

@@ -29,7 +29,7 @@
   every={POLL_SECONDS}
 >
   {#snippet row({ id, recipient, unreached }: UnreachedRun)}
-    <td><a href={link("run", id)}>{recipientTitle(recipient)}</a></td>
+    <td><a href={link("run", id)}>{recipientTitle({ id, recipient })}</a></td>
     <td><Badge tone={KINDS[unreached.kind].tone}>{KINDS[unreached.kind].label}</Badge></td>
     <td><Sentence text={unreached.reason} /></td>
   {/snippet}

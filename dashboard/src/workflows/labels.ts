@@ -35,7 +35,7 @@ export const isAhead = ({ outcome }: RunStep) => ["pending", "not_reached", "not
 export const workflowTitle = (name: string) =>
   name === TOPIC_WORKFLOW ? "Topic notifications" : name.replace(/@test$/, " (test)");
 
-export const recipientTitle = ({ id, recipient }: Run): string =>
+export const recipientTitle = ({ id, recipient }: Pick<Run, "id" | "recipient">): string =>
   recipient.startsWith("belfry-test:") ? "the tester" : personLabel(recipient, id);
 
 export function workflowLink(name: string): string {

@@ -105,7 +105,7 @@ async function allowsAnOrigin(admin) {
 const suggestionOf = async (field) => (await field.getAttribute("placeholder")).replace("e.g. ", "");
 
 async function followsTheCountriesHint(admin, server) {
-  const { page, dialog, button, field, submit, card } = admin;
+  const { page, dialog, button, field, submit } = admin;
   await chooseProviderKind(admin, "SMS", "Twilio");
   for (const label of ["Account SID", "From"]) await field(label).fill(await suggestionOf(field(label)));
   await field("Auth token").fill("a-token");
