@@ -86,7 +86,7 @@ async function linksRunsBatchesAndNotifications(stage, firstTrigger) {
   await click("Open the batch");
   await sees("Continues a batch of 2 items");
   await click("Open the notification");
-  await sees("Email to a…@example.com");
+  await sees("ann@example.com");
   await click("comment, step mail");
   await click("Item 1");
   await sees("unread merged into a batch");

@@ -42,7 +42,8 @@ export function headlineOf(delivery: Delivery): string {
 }
 
 /** The server's reasons that only repeat a headline. */
-const OBVIOUS = /^(It arrived:.*?\.|Cancelled\.$|Waiting for its scheduled time\.$|A worker is sending it now\.$)/;
+const OBVIOUS =
+  /^(It arrived|Stored in the outbox|Waiting for its scheduled time|A worker is sending|Cancelled(?!:)).*?\./;
 
 /** What the headline leaves open: the cause, or where to look for a message that nobody has confirmed. */
 export function explanationOf(delivery: Delivery): string {
