@@ -1,1 +1,0 @@
-import{En as e,Fn as t,Un as n,Yn as r,cr as i,fr as a,pr as o,wn as s,xn as c}from"../app.js";var l=e(`<span aria-hidden="true" class="svelte-1xsx90x"> </span>`);function u(e,u){o(u,!0);let d=i(()=>(u.name.match(/(?<!\S)[\p{L}\p{N}]/gu)??[`?`]).slice(0,2).join(``));var f=l(),p=r(f,!0);n(()=>c(p,t(d))),s(e,f),a()}export{u as t};

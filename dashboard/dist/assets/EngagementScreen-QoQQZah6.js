@@ -1,1 +1,0 @@
-import{En as e,Jn as t,Xn as n,h as r,wn as i}from"../app.js";import"./Dialogs-CQzR1IbG.js";import{t as a}from"./Engagement-CkgfK8Hy.js";var o=e(`<!> <!>`,1);function s(e){var s=o(),c=t(s);r(c,{});var l=n(c,2);a(l,{}),i(e,s)}export{s as default};

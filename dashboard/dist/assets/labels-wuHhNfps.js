@@ -1,0 +1,1 @@
+var e=e=>e.replace(/^tpl_/,``).slice(0,8),t=e=>e===`override`?`folder`:e;function n(e){try{return`${new Intl.DisplayNames(`en`,{type:`language`}).of(e)} (${e})`}catch{return e}}export{n,e as r,t};

@@ -1,0 +1,1 @@
+var e=`Alex Bo Cleo Dana Eli Finn Gabi Hana Ivo Jo Kai Lena Mika Noor Omar Pia Rui Sam Tess Uma`.split(` `),t=e=>/^.…$/su.test(e??``);function n(n,r){return t(n)?`${e[[...r].reduce((e,t)=>(e*31+t.charCodeAt(0))%65521,0)%e.length]} Sample`:n}export{n,t};
