@@ -22,6 +22,7 @@ mod fetches;
 mod harness;
 mod labels;
 mod late_workers;
+mod later_start;
 mod lifetimes;
 mod missed_events;
 mod people;

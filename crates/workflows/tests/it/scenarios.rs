@@ -274,3 +274,18 @@ fn only_triggers_with_the_same_scope_share_a_batch() {
     batches.sort();
     assert_eq!(batches, ["ac", "b"]);
 }
+
+#[test]
+fn a_trigger_starts_at_its_time_unless_it_is_cancelled_first() {
+    let later = |key| {
+        let mut event = trigger("0s", key);
+        event["trigger"]["start_at"] = json!("2026-01-07T09:00:00Z");
+        event
+    };
+    let events = [later("a"), later("b"), json!({"at": "1d", "cancel": {"cancel_key": "b"}})];
+    let scenario = json!({"start": "2026-01-05T09:00:00Z", "events": events});
+    let (_, report) = play_json(&json!([{"name": "mail", "send": {"template": "t"}}]), &scenario);
+    let [message] = &report.messages[..] else { panic!("{} messages", report.messages.len()) };
+    let sent_at = belfry_request::instant::rfc3339(message.at);
+    assert!(message.data["id"] == "a" && sent_at.starts_with("2026-01-07T09:00:00"), "{sent_at}");
+}
