@@ -252,16 +252,17 @@ async fn requests_without_a_sequence_follow_their_arrival_and_keep_the_highest()
 #[tokio::test(start_paused = true)]
 async fn keep_messages_decides_only_for_a_cancellation_without_a_sequence() {
     let harness = Harness::new(&steps()).await;
-    for (person, keep_messages, cancellation, kept_count) in [
-        ("default", None, UnsequencedCancel, 0),
-        ("kept", Some(true), UnsequencedCancel, 1),
-        ("sequenced", Some(true), Cancel(1), 0),
+    for (person, keep_messages, trigger, cancellation, kept_count) in [
+        ("default", None, Trigger(1), UnsequencedCancel, 0),
+        ("kept", Some(true), Trigger(1), UnsequencedCancel, 1),
+        ("sequenced", Some(true), Trigger(1), Cancel(1), 0),
+        ("unsequenced", Some(true), UnsequencedTrigger, Cancel(1), 0),
     ] {
         let definition = json!({"class": "transactional", "keep_messages": keep_messages, "steps": steps()});
         harness.service.definitions.save(&owner(), parse_workflow(WORKFLOW, &definition).unwrap(), "k").await.unwrap();
-        harness.request_all(person, &[Trigger(1), cancellation]).await;
+        harness.request_all(person, &[trigger, cancellation]).await;
         harness.finish_runs().await;
-        assert_eq!(harness.waiting_messages(person, &[Trigger(1)]).await.len(), kept_count, "{person}");
+        assert_eq!(harness.waiting_messages(person, &[trigger]).await.len(), kept_count, "{person}");
     }
 }
 
