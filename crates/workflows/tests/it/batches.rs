@@ -1,7 +1,9 @@
 use std::time::Duration;
 
+use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_domain::workflow::RunId;
+use belfry_request::instant::rfc3339;
 use serde_json::{Value, json};
 
 use crate::harness::{Harness, MINUTE, delay, owner, send};
@@ -131,5 +133,24 @@ async fn a_batch_has_the_highest_version_among_its_items_with_the_same_collapse_
         let record = harness.store.read(&owner(), harness.accepted_ids()[0]).await.unwrap().unwrap();
         let collapse = record.notification.collapse.unwrap();
         assert_eq!((collapse.key.as_str(), collapse.version), ("doc-7", Some(12)), "{version}");
+        assert_eq!(harness.batch_titles().await, [["10", "11", "99", "12"]]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_item_that_arrives_last_does_not_expire_the_newest() {
+    let mut mail = send("mail", "email", "digest");
+    mail["send"]["collapse"] = json!("gate");
+    mail["send"]["version"] = json!("{{ data.version }}");
+    mail["send"]["expires_at"] = json!("{{ data.until }}");
+    let harness = Harness::new(&[json!({"name": "all", "batch": {"window": "10m"}}), mail]).await;
+    let now = harness.clock.now();
+    for (title, version, until) in [("new", 2, now.plus(60 * MINUTE)), ("old", 1, now.plus(5 * MINUTE))] {
+        let data = json!({"title": title, "version": version, "until": rfc3339(until)});
+        harness.start(title, &json!({"to": {"recipients": ["ann"]}, "data": data})).await;
+    }
+    harness.advance_time(10 * MINUTE).await;
+    assert_eq!(harness.batch_titles().await, [["old", "new"]]);
+    let record = harness.store.read(&owner(), harness.accepted_ids()[0]).await.unwrap().unwrap();
+    assert_eq!(record.deliveries[0].expires_at, now.plus(60 * MINUTE));
 }
