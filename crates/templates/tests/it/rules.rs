@@ -83,7 +83,7 @@ fn null_is_a_value_in_json_but_not_a_word_in_its_strings() {
 fn a_message_accepted_under_the_first_rules_renders_as_it_did() {
     let catalog = single_template(&[("text.txt", "{{ text > 100 }} {{ nothing|string }} {{ day|date('short') }}")]);
     let stored = serde_json::to_string(&template_inputs(&catalog, "t", Some("en-GB"), DATA)).unwrap();
-    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v5""#, "")).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v6""#, "")).unwrap();
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "true None 4/3/27");
 }
 
@@ -213,7 +213,7 @@ fn an_invalid_currency_argument_fails_the_render() {
 fn an_amount_that_was_accepted_under_earlier_rules_is_still_rounded() {
     let catalog = single_template(&[("text.txt", "{{ 1234.5|currency('JPY') }}")]);
     let stored = serde_json::to_string(&template_inputs(&catalog, "t", None, DATA)).unwrap();
-    let inputs = RenderInputs::from_stored(&stored.replace(r#""rules":"v5""#, r#""rules":"v3""#)).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#""rules":"v6""#, r#""rules":"v3""#)).unwrap();
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "¥1,235");
 }
 
@@ -233,5 +233,28 @@ fn the_linter_reports_every_way_in_which_html_is_left_unescaped() {
             expected,
             "{html}"
         );
+    }
+}
+
+#[test]
+fn exponents_and_an_undefined_zone_change_only_for_messages_with_the_newest_rules() {
+    let data = r#"{"sum": 1E+1, "at": "2027-03-28T05:00:00+02:00", "nothing": null}"#;
+    for (expression, previous, current) in [
+        ("sum", "1E+1", Some("10")),
+        ("at|time('short', zone=missing)", "23:00", None),
+        ("at|time('short', zone=nothing)", "23:00", Some("23:00")),
+        ("at|time('short', zone=missing|default('Europe/Berlin'))", "05:00", Some("05:00")),
+    ] {
+        let catalog = single_template(&[("text.txt", &format!("{{{{ {expression} }}}}"))]);
+        let mut inputs = template_inputs(&catalog, "t", Some("en-GB"), data);
+        inputs.time_zone = Some("America/New_York".into());
+        let stored = serde_json::to_string(&inputs).unwrap().replace(r#""rules":"v6""#, r#""rules":"v5""#);
+        let text_of = |inputs| render(&catalog, inputs, ChannelKind::Chat).map(|text| body_text(&text).to_owned());
+        let earlier_inputs = RenderInputs::from_stored(&stored).unwrap();
+        assert_eq!(text_of(&earlier_inputs).unwrap(), previous, "{expression}");
+        match (text_of(&inputs), current) {
+            (Err(error), None) => assert!(error.message.contains("`missing`"), "{}", error.message),
+            (text, current) => assert_eq!(text.ok().as_deref(), current, "{expression}"),
+        }
     }
 }
