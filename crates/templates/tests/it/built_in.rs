@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 
 use belfry_domain::ChannelKind;
+use belfry_domain::engagement::Tracked;
 use belfry_templates::TemplateCatalog;
+use belfry_templates::email_risks::find_risks;
 use belfry_templates::inputs::RecipientLinks;
 use belfry_templates::people::People;
+use serde_json::json;
 
 use crate::{body_text, render, render_email, template_inputs};
 
@@ -121,5 +124,21 @@ fn built_in_templates_read_only_peoples_names() {
         let mut inputs = template_inputs(&catalog, "welcome", None, data);
         inputs.people = Some(People::for_preview(None, Vec::new()).into());
         assert!(render_email(&catalog, &inputs).text.starts_with(greeting));
+    }
+}
+
+#[test]
+fn a_full_digest_is_not_clipped_and_counts_what_it_leaves_out() {
+    let catalog = TemplateCatalog::built_in().unwrap();
+    let item = json!({"data": {"title": "A comment on the plan", "text": "word ".repeat(80), "author": "Ann",
+        "url": "https://shop.example/documents/12345678/comments/12345678"}});
+    for (count, is_complete) in [(100, true), (500, false)] {
+        let data = json!({"count": count, "items": vec![&item; count]}).to_string();
+        let email = render_email(&catalog, &template_inputs(&catalog, "digest", None, &data));
+        assert_eq!(find_risks(&email, &[Tracked::Clicks, Tracked::Opens].into()), [], "{count}");
+        let html = email.html.unwrap();
+        let left_out = count - html.matches("/comments/").count();
+        assert_eq!(left_out == 0, is_complete, "{count}");
+        assert_eq!(html.contains(&format!("{left_out} of the {count} updates are not shown")), !is_complete);
     }
 }
