@@ -1,6 +1,7 @@
 //! The template lint reports each problem with its file and line, and has no warnings for the built-in templates.
 
 use belfry_core::crypto::links::ClassPage;
+use belfry_domain::engagement::Tracked;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::lint::{ClassPages, LintFinding, LintLevel, lint, lint_catalog};
 
@@ -281,4 +282,54 @@ fn an_image_with_the_editors_placeholder_text_is_flagged() {
     let findings = lint_body("Hello\n\n![Description](https://shop.example/a.png)");
     assert_eq!(summarize(&findings), [("body.md", 3, "image_alt", LintLevel::Warning)]);
     assert_eq!(lint_body("Description\n\n![A red chair](https://shop.example/a.png)"), []);
+}
+
+/// Returns the rules that warn of a template with these files, in a class that tracks `track`.
+fn warnings_of(channel: &str, track: &[Tracked], files: &[(&str, &str)]) -> Vec<&'static str> {
+    let meta = format!("description = 'd'\nchannels = ['{channel}']\nlocale = 'en'\nclass = 'news'\n");
+    let page = ClassPage { track: track.iter().copied().collect(), ..ClassPage::default() };
+    let files = [&[("t/meta.toml", meta.as_str()), ("t/sample.json", "{}")], files].concat();
+    let findings = lint(template_dir(&files).path(), &[("news".to_owned(), page)].into());
+    findings.iter().filter(|finding| finding.level != LintLevel::Info).map(|finding| finding.rule).collect()
+}
+
+#[test]
+fn an_email_is_judged_as_it_is_sent_with_its_tracked_links() {
+    let many_links = "<p><a href=\"https://shop.example/a\">An offer</a></p>\n".repeat(900);
+    for (html, if_tracked) in [
+        (many_links.as_str(), &["large_mail"][..]),
+        ("<a href=\"https://shop.example/a\">https://shop.example/a</a>", &["tracked_url"]),
+        ("<a href=\"https://shop.example/a\"><b>www.shop.example</b></a>", &["tracked_url"]),
+        ("<a href=\"https://shop.example/a#notrack\">https://shop.example/a</a>", &[]),
+        ("<a href=\"https://shop.example/a\">The shop</a><p>https://shop.example/a</p>", &[]),
+    ] {
+        let files = [("t/subject.txt", "Offers"), ("t/text.txt", "Offers"), ("t/html.html", html)];
+        assert_eq!(warnings_of("email", &[Tracked::Clicks], &files), if_tracked, "{html:.80}");
+        assert_eq!(warnings_of("email", &[], &files), [""; 0], "{html:.80}");
+    }
+}
+
+#[test]
+fn a_character_is_reported_only_if_it_costs_an_avoidable_segment() {
+    let filler = "x".repeat(80);
+    for (text, expected) in [
+        (format!("It’s {filler}"), &["sms_character"][..]),
+        (format!("It's {filler}"), &[]),
+        ("It’s short".to_owned(), &[]),
+        (format!("Привет’ {filler}"), &[]),
+    ] {
+        assert_eq!(warnings_of("sms", &[], &[("t/sms.txt", &text)]), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_translation_that_is_still_a_copy_is_reported() {
+    for (locale, text, expected) in [
+        ("de", "Your order has shipped.", &["partly_translated"][..]),
+        ("en-GB", "Your order has shipped.", &[]),
+        ("de", "Acme {{ 1 + 2 }} {# only a name #}", &[]),
+    ] {
+        let copy = format!("t/{locale}/sms.txt");
+        assert_eq!(warnings_of("sms", &[], &[("t/sms.txt", text), (&copy, text)]), expected, "{locale}: {text}");
+    }
 }
