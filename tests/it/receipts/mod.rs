@@ -9,6 +9,7 @@ mod parsing;
 mod providers;
 mod ses;
 mod settings;
+mod soft_bounces;
 mod tracking;
 mod unknown_outcomes;
 
