@@ -144,3 +144,26 @@ fn an_address_outside_the_allowed_platforms_is_never_called() {
     }
     unlisted_stub.assert_no_requests();
 }
+
+#[test]
+fn a_deleted_discord_webhook_is_not_called_again_until_its_url_is_replaced() {
+    let (server, [_, discord, ..]) = start_with_mock_platforms();
+    let path = "/v1/recipients/team/destinations/alerts";
+    let store = |name: &str| server.put(path, &json!({"chat": format!("{}/{name}", discord.url)}));
+    let mut request = chat_notification("");
+    request["to"] = json!({"recipient": "team"});
+    store("old");
+    for (key, code, is_gone) in [("channel", 10_003, Value::Null), ("webhook", 10_015, json!(true))] {
+        let id = server.send(key, &request);
+        discord.next_request().respond(404, &json!({"code": code}));
+        server.wait_until_terminal(&id);
+        assert_eq!(server.get(path)["gone"], is_gone, "{key}");
+    }
+    expect_final_state(&server, &server.send("later", &request), "suppressed");
+    discord.assert_no_requests();
+
+    store("new");
+    assert_eq!(server.get(path)["gone"], Value::Null);
+    server.send("replaced", &request);
+    assert_eq!(discord.next_request().request_line, "POST /new?wait=true");
+}
