@@ -1,4 +1,4 @@
-//! The Date, To and Cc that a relay receives.
+//! The Date, To, Cc and configured headers that a relay receives.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +18,15 @@ const HOUR: Duration = Duration::from_secs(3600);
 fn start(script: SmtpScript) -> (LiveServer, SmtpStub, Arc<ShiftedClock>) {
     let (runtime, clock) = (Runtime::new().unwrap(), Arc::new(ShiftedClock::default()));
     let relay = runtime.block_on(SmtpStub::start(script));
-    let config = format!(
-        "[channels.email]\nproviders = ['main']\n[providers.main]\nkind = 'smtp'\nurl = '{}'\nfrom = 'shop@example.com'\n",
+    (LiveServer::start_with_clock(runtime, &config(&relay, "{}"), clock.clone()), relay, clock)
+}
+
+fn config(relay: &SmtpStub, headers: &str) -> String {
+    format!(
+        "[channels.email]\nproviders = ['main']\n[providers.main]\nkind = 'smtp'\nurl = '{}'\nfrom = 'shop@example.com'\n\
+         headers = {headers}",
         relay.url()
-    );
-    (LiveServer::start_with_clock(runtime, &config, clock.clone()), relay, clock)
+    )
 }
 
 fn email() -> Value {
@@ -71,5 +75,27 @@ fn an_address_that_needs_smtputf8_stops_no_other_copy() {
         let mut request = email();
         request["content"]["reply_to"] = json!([reply_to]);
         assert_eq!(server.warning_codes("POST", "/v1/notifications", &request), expected);
+    }
+}
+
+#[test]
+fn a_providers_headers_are_added_unless_the_email_has_them_or_may_have_arrived_without() {
+    let (server, relay, clock) = start(SmtpScript::default().once(SmtpStage::Dot, SmtpAction::Disconnect));
+    let resent_id = server.send("resent", &email());
+    server.wait_for_deliveries(&resent_id, "the reply is lost", |delivery| delivery["state"] == "retrying");
+    server.reload(&config(&relay, "{ X-Pool = 'shared', X-Shop = 'acme' }"));
+    clock.advance(HOUR);
+    server.wait_until_terminal(&resent_id);
+    let mut request = email();
+    request["content"]["headers"] = json!({"x-pool": "own"});
+    server.wait_until_terminal(&server.send("new", &request));
+
+    let [first, resent, new] = &relay.messages()[..] else { panic!("three emails") };
+    assert_eq!(first.bytes, resent.bytes);
+    assert_eq!(["X-Pool", "X-Shop"].map(|name| new.header(name).unwrap()), ["own", "acme"]);
+    assert!(!new.text().contains("shared"));
+    for headers in ["{ From = 'eve@example.com' }", r#"{ X-Pool = "a\r\nBcc: eve@example.com" }"#] {
+        let error = format!("{:#}", server.try_reload(&config(&relay, headers)).unwrap_err());
+        assert!(error.contains("providers.main.headers."), "{error}");
     }
 }
