@@ -1,5 +1,9 @@
 //! Quiet hours in the recipient's time zone.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_test_support::clock::ShiftedClock;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::runtime::Builder;
@@ -10,6 +14,7 @@ use crate::server::LiveServer;
 /// zone.
 struct QuietHoursApp {
     app: LiveServer,
+    clock: Arc<ShiftedClock>,
     ends_at: Timestamp,
 }
 
@@ -27,9 +32,10 @@ impl QuietHoursApp {
              [classes.transactional.retry]\nbase = \"50ms\"\n"
         );
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-        let app = LiveServer::start(runtime, &config, &[]);
+        let clock = Arc::new(ShiftedClock::default());
+        let app = LiveServer::start_with_clock(runtime, &config, clock.clone());
         let end_seconds = (now + hour).as_second().div_euclid(60) * 60;
-        Self { app, ends_at: Timestamp::from_second(end_seconds).unwrap() }
+        Self { app, clock, ends_at: Timestamp::from_second(end_seconds).unwrap() }
     }
 
     fn send(&self, class: &str, to: &Value) -> String {
@@ -76,4 +82,23 @@ fn a_stored_time_zone_applies_unless_the_request_names_one() {
     fixture.assert_sent("transactional", &json!({"recipient": "bob"}));
     // A time zone in the request overrides the stored one.
     fixture.assert_sent("transactional", &json!({"recipient": "ann", "time_zone": "Asia/Kolkata"}));
+}
+
+#[test]
+fn a_waiting_message_follows_its_recipient_to_another_time_zone() {
+    const HOUR: Duration = Duration::from_secs(3_600);
+    let fixture = QuietHoursApp::new();
+    let move_to = |zone| fixture.app.put("/v1/recipients/ann", &json!({"email": "x@example.com", "time_zone": zone}));
+    move_to("Africa/Abidjan");
+    let to = json!({"recipient": "ann"});
+    fixture.assert_deferred(&to);
+    let id = fixture.send("transactional", &to);
+    fixture.clock.advance(Duration::from_secs(1));
+    move_to("Atlantic/Cape_Verde");
+    fixture.clock.advance(HOUR);
+    fixture.app.wait_for_deliveries(&id, "it waits for the morning there", |delivery| {
+        delivery["due_at"].as_str().and_then(|at| at.parse().ok()) == Some(fixture.ends_at + HOUR)
+    });
+    fixture.clock.advance(HOUR);
+    assert_eq!(fixture.app.wait_until_terminal(&id)["state"], "accepted");
 }
