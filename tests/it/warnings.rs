@@ -1,7 +1,7 @@
 //! The `Belfry-Warning` header: each mistake raises its code, and the corrected request raises none.
 
 use belfry_request::warnings::WarningCode;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use crate::server::LiveServer;
@@ -151,7 +151,7 @@ fn a_block_is_named_in_warnings_and_costs_nobody_else_their_row() {
     server.put("/v1/recipients/bob/block", &json!({"reason": "The customer has died."}));
     let mut notification = json!({"class": "receipt", "channels": ["email"], "template": "welcome"});
     for (key, file, expected) in [
-        ("ids", "id,email\nbob,home@example.com\n", "address_of_blocked_recipient"),
+        ("ids", "id,email\nbob,home@example.com\n", "id_is_not_recipient address_of_blocked_recipient"),
         ("recipients", "recipient,email\nbob,home@example.com\nwidow,home@example.com\n", ""),
     ] {
         let broadcast = server.post("/v1/broadcasts", key, &json!({"name": key, "notification": notification}));
@@ -165,17 +165,115 @@ fn a_block_is_named_in_warnings_and_costs_nobody_else_their_row() {
     assert!(server.warnings("POST", "/v1/notifications", &notification)[0].contains("its recipient is blocked"));
 }
 
+/// Creates a broadcast with these rows, and returns the path of its preview.
+fn preview_path(server: &LiveServer, key: &str, notification: &Value, rows: &Value) -> String {
+    let broadcast = server.post("/v1/broadcasts", key, &json!({"name": "n", "notification": notification}));
+    let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
+    server.put(&format!("{path}/audience"), rows);
+    format!("{path}/preview")
+}
+
 #[test]
-fn a_preview_warns_of_a_channel_without_a_provider() {
+fn every_way_of_sending_warns_of_a_channel_without_a_provider() {
     let real_email = "[channels.email]\nproviders = ['main']\n\
         [providers.main]\nkind = 'smtp'\nurl = 'smtp://127.0.0.1:1'\nfrom = 'shop@example.com'\n";
-    let server = start(real_email);
-    for (channel, expected) in [("sms", "channel_without_provider"), ("email", "")] {
-        let notification = json!({"class": "receipt", "channels": [channel], "template": "welcome"});
-        let broadcast = server.post("/v1/broadcasts", channel, &json!({"name": "n", "notification": notification}));
-        let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
-        server
-            .put(&format!("{path}/audience"), &json!([{"to": {"email": "ann@example.com", "phone": "+46701740601"}}]));
-        assert_eq!(server.warning_codes("POST", &format!("{path}/preview"), &json!({})), expected);
+    for (config, channel, expected) in
+        [(real_email, "sms", "channel_without_provider"), (real_email, "email", ""), ("", "sms", "")]
+    {
+        let server = start(config);
+        let post = |path: &str, body: &Value| server.warning_codes("POST", path, body);
+        // The pause keeps the provider from being called.
+        post("/v1/pauses", &json!({"what": "all", "forced": true}));
+        let to = json!({"email": "ann@example.com", "phone": "+46701740601"});
+        let mut notification = json!({"class": "receipt", "channels": [channel], "template": "welcome"});
+        assert_eq!(post(&preview_path(&server, "k", &notification, &json!([{"to": to}])), &json!({})), expected);
+        assert_eq!(post("/v1/topics/doc/notifications", &notification), expected);
+        let step = json!({"name": "hello", "send": {"channels": [channel], "template": "welcome"}});
+        server.put("/v1/workflows/w", &json!({"class": "receipt", "steps": [step]}));
+        assert_eq!(post("/v1/workflows/w/trigger", &json!({"to": {"recipients": ["ann"]}})), expected);
+        notification["to"] = to;
+        assert_eq!(post("/v1/notifications", &notification), expected);
     }
+}
+
+#[test]
+fn a_preview_warns_of_what_its_messages_would_cost_or_risk() {
+    let server = start("[http]\npublic_url = 'https://notify.example.com'\n[classes.receipt]\ntrack = ['clicks']");
+    let row = |name: &str| json!({"to": {"email": format!("{name}@example.com"), "phone": "+46701740601"}, "id": name});
+    let link = |text: &str| format!("<a href=\"https://shop.example/a\">{text}</a>");
+    let filler = "x".repeat(80);
+    for (key, channel, body, expected, segments) in [
+        ("plain", "email", link("Shop"), "", None),
+        ("long", "email", link("Shop").repeat(900), "email_clipped", None),
+        ("url", "email", link("https://shop.example"), "tracked_url", None),
+        ("gsm", "sms", format!("It's {filler}"), "", Some(2)),
+        ("quote", "sms", format!("It’s {filler}"), "sms_character", Some(4)),
+    ] {
+        let content = if channel == "sms" { json!({"sms": body}) } else { json!({"subject": "Hi", "html": body}) };
+        let notification = json!({"class": "receipt", "channels": [channel], "content": content});
+        let path = preview_path(&server, key, &notification, &json!([row("ann"), row("bob")]));
+        assert_eq!(server.warning_codes("POST", &path, &json!({})), expected, "{key}");
+        assert_eq!(server.post(&path, key, &json!({}))["sms_segments"].as_u64(), segments, "{key}");
+    }
+}
+
+#[test]
+fn a_template_that_a_person_needs_warns_in_a_class_that_they_can_turn_off() {
+    let server = start("");
+    let data = json!({"reset_url": "https://shop.example/r", "minutes": 5});
+    for (class, template, expected) in [
+        ("transactional", "password_reset", "optional_class"),
+        ("security", "password_reset", ""),
+        ("transactional", "welcome", ""),
+    ] {
+        let body = json!({"class": class, "template": template, "data": data, "to": {"email": "ann@example.com"}});
+        assert_eq!(server.warning_codes("POST", "/v1/notifications", &body), expected, "{class} {template}");
+    }
+}
+
+#[test]
+fn quiet_hours_that_outlast_a_message_warn() {
+    let in_minutes = |minutes| jiff::Timestamp::now() + jiff::SignedDuration::from_mins(minutes);
+    let [from, to] = [-60, 60].map(|minutes| in_minutes(minutes).strftime("%H:%M").to_string());
+    let server =
+        start(&format!("[classes.transactional]\nquiet_hours = {{ from = '{from}', to = '{to}', zone = 'UTC' }}"));
+    for (minutes, zone, expected) in [(30, "UTC", "quiet_hours_past_expiry"), (90, "UTC", ""), (30, "Asia/Tokyo", "")] {
+        let body = json!({"class": "transactional", "template": "welcome", "expires_at": in_minutes(minutes),
+            "to": {"email": "ann@example.com", "time_zone": zone}});
+        assert_eq!(server.warning_codes("POST", "/v1/notifications", &body), expected, "{minutes} {zone}");
+    }
+}
+
+#[test]
+fn a_trigger_warns_if_it_would_lose_track_of_its_people() {
+    let server = start("");
+    let mail = json!({"name": "mail", "send": {"channels": ["email"], "template": "welcome"}});
+    let wait = json!({"name": "wait", "delay": {"until": "{{ data.at }}"}});
+    server.put("/v1/workflows/remind", &json!({"class": "transactional", "steps": [wait, mail]}));
+    server.put("/v1/workflows/nudge", &json!({"class": "transactional", "exit_on": ["done"], "steps": [mail]}));
+    server.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
+    server.post("/v1/topics/flight/subscribers", "k", &json!({"add": ["ann"]}));
+    let at = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(5);
+    let topic = json!({"topics": ["flight"]});
+    let inline = |field: &str, address: &str| json!({"to": {"recipients": [{"id": "ann", field: address}]}});
+    for (workflow, body, expected) in [
+        ("remind", json!({"to": topic, "data": {"at": at}}), "topic_read_early"),
+        ("remind", json!({"to": {"recipients": ["ann"]}, "data": {"at": at}}), ""),
+        ("nudge", json!({"to": topic, "start_at": at, "cancel_key": "a"}), ""),
+        ("nudge", json!({"to": topic, "cancel_key": "a", "replace": true}), "replace_forgets_exits"),
+        ("nudge", inline("email", "Ann@example.com"), ""),
+        ("nudge", inline("phone", "+46701740601"), ""),
+        ("nudge", inline("email", "travel-agent@example.com"), "address_changed"),
+        ("nudge", inline("phone", "+46701740602"), "address_changed"),
+    ] {
+        assert_eq!(
+            server.warning_codes("POST", &format!("/v1/workflows/{workflow}/trigger"), &body),
+            expected,
+            "{body}"
+        );
+    }
+    let schedule =
+        json!({"cron": "0 9 * * *", "time_zone": "UTC", "workflow": "nudge", "trigger": {"to": topic, "start_at": at}});
+    let (status, problem) = server.call("PUT", "/v1/schedules/daily", None, Some(&schedule));
+    assert_eq!((status, &problem["errors"][0]["pointer"]), (422, &json!("/trigger/start_at")));
 }
