@@ -104,5 +104,6 @@ pub fn assert_same_as_released(releases: &[Fixture], database: &Path) {
     // Written only in store format 0.8, which older nodes refuse.
     added_names.remove("devices.body.added_at");
     added_names.remove("deliveries.body.email_date");
+    added_names.retain(|name| !name.ends_with(".has_rules_v6"));
     assert!(added_names.is_empty(), "omit these when they are unused, or older nodes must wait: {added_names:#?}");
 }

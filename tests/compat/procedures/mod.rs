@@ -9,6 +9,7 @@ mod destinations;
 mod format_0_4;
 mod format_0_5;
 mod format_0_7;
+mod format_0_8;
 mod lost_key;
 mod misses;
 mod names;
