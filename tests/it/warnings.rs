@@ -220,7 +220,7 @@ fn a_preview_warns_of_what_its_messages_would_cost_or_risk() {
 #[test]
 fn a_template_that_a_person_needs_warns_in_a_class_that_they_can_turn_off() {
     let server = start("");
-    let data = json!({"reset_url": "https://shop.example/r", "minutes": 5});
+    let data = json!({"reset_url": "https://shop.example/r", "valid_until": "noon"});
     for (class, template, expected) in [
         ("transactional", "password_reset", "optional_class"),
         ("security", "password_reset", ""),

@@ -66,7 +66,7 @@ fn what_is_accepted_before_the_format_rises_keeps_the_previous_rules() {
 
     installation.keep_rollback = false;
     let api = installation.restart();
-    installation.run("store upgrade --yes", &[0]);
+    installation.run("store upgrade", &[0]);
     api.with_idempotency_key("later").call(TRIGGER, later);
     trigger(&api, "after");
     installation.stop();

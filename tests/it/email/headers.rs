@@ -82,7 +82,7 @@ fn an_address_that_needs_smtputf8_stops_no_other_copy() {
 fn a_providers_headers_are_added_unless_the_email_has_them_or_may_have_arrived_without() {
     let (server, relay, clock) = start(SmtpScript::default().once(SmtpStage::Dot, SmtpAction::Disconnect));
     let resent_id = server.send("resent", &email());
-    server.wait_for_deliveries(&resent_id, "the reply is lost", |delivery| delivery["state"] == "retrying");
+    server.wait_for_deliveries(&resent_id, "the reply is lost", |delivery| delivery["state"] == "deferred");
     server.reload(&config(&relay, "{ X-Pool = 'shared', X-Shop = 'acme' }"));
     clock.advance(HOUR);
     server.wait_until_terminal(&resent_id);

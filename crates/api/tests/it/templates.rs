@@ -189,3 +189,22 @@ async fn a_template_can_slice_a_name_and_print_the_avatar_of_an_unknown_actor() 
     let preview = template_request(&app, Method::POST, "note/preview", json!({})).await.text;
     assert!(preview.contains("Hi Ann ()"), "{preview}");
 }
+
+#[tokio::test]
+async fn publishing_returns_the_lint_findings() {
+    let app = editor_app().await;
+    assert_eq!(save_and_publish(&app, "Hi {{ name }}").await["lint"], Value::Null);
+    let publication = save_and_publish(&app, &format!("It’s {}", "x".repeat(80))).await;
+    assert_eq!(publication["lint"][0]["rule"], "sms_character", "{publication}");
+}
+
+#[tokio::test]
+async fn a_preview_has_an_unsubscribe_link_only_if_the_real_email_does() {
+    let app = editor_app().await;
+    for (class, has_link) in [("class = 'marketing'", true), ("class = 'receipt'", false), ("", false)] {
+        let meta = format!("description = 'A note'\nchannels = ['email']\nlocale = 'en'\n{class}");
+        let files = json!({"meta.toml": meta, "subject.txt": "Hi", "body.md": "Hi", "sample.json": "{}"});
+        let preview = template_request(&app, Method::POST, "note/preview", json!({"files": files})).await;
+        assert_eq!((preview.status.as_u16(), preview.text.contains("Unsubscribe")), (200, has_link), "{class}");
+    }
+}
