@@ -297,6 +297,7 @@ impl LiveConfig {
         reset_providers.retain(|name| is_reconfigured(name) || !policy.providers.contains_key(name));
         self.recorder.set_label_names(label_names(&loaded.config));
         report_certificates(&policy, &*self.recorder);
+        let have_caps_changed = self.policy_manager.effective.borrow().caps != policy.caps;
         self.policy_manager.set_configured(policy);
         // If the settings have become unreadable, the last known targets must still be told about that.
         if loaded.snapshot.settings.is_ok() || self.alerts.plan.borrow().targets.is_empty() {
@@ -305,6 +306,9 @@ impl LiveConfig {
         self.current.send_replace(Arc::new(loaded));
         if let Some(engine) = self.engine.get() {
             reset_providers.iter().for_each(|provider| engine.reset_circuits(provider));
+            if have_caps_changed {
+                engine.recheck_capped();
+            }
         }
         self.report_config_warnings();
     }

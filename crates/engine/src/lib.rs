@@ -188,6 +188,7 @@ pub(crate) struct EngineState {
     /// Wakes the claimer after a change to a permit or a circuit, or after a reclaim.
     wake_claimer: Notify,
     recheck_requests: provider_recheck::RecheckRequests,
+    caps_changed: Notify,
 }
 
 /// A running engine.
@@ -246,6 +247,7 @@ impl Engine {
             held_lanes: watch::channel(Vec::new()).0,
             wake_claimer: Notify::new(),
             recheck_requests: provider_recheck::RecheckRequests::default(),
+            caps_changed: Notify::new(),
             settings,
             deps,
         });
@@ -328,6 +330,11 @@ impl Engine {
     pub fn recheck_waiting(&self, provider: &str) {
         self.state.recheck_requests.add(provider);
         self.state.wake_claimer.notify_one();
+    }
+
+    /// Checks the deliveries that wait for a cap again, because the caps have changed.
+    pub fn recheck_capped(&self) {
+        self.state.caps_changed.notify_one();
     }
 
     /// Opens the circuit of a sender that its provider refused in a callback.

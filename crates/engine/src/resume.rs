@@ -1,8 +1,9 @@
-//! Makes the deliveries that a pause deferred due again as soon as that pause is lifted.
+//! Makes the deliveries that a pause deferred due again as soon as that pause is lifted, and those that a cap deferred
+//! as soon as the caps change.
 //!
-//! This only brings their next check forward: the worker that claims a delivery checks the pauses again, and a
+//! This only brings their next check forward: the worker that claims a delivery checks both again, and a
 //! delivery that is missed here, because of a crash or an outage, is still checked within
-//! [`Pause::MAX_RECHECK_INTERVAL`]. Nothing is read from the store until a pause is lifted.
+//! [`Pause::MAX_RECHECK_INTERVAL`]. Nothing is read from the store until such a change.
 
 use std::time::Duration;
 
@@ -11,9 +12,10 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::WriteResult;
 use belfry_core::ports::due::DueQuery;
 use belfry_core::worker::WorkerContext;
+use belfry_domain::delivery::DeferReason;
 use belfry_domain::pause::{Pause, paused_until};
 use belfry_domain::subject::CallSubject;
-use belfry_domain::{Delivery, DeliveryEvent, Notification, StepContext, UnixMs, step};
+use belfry_domain::{Delivery, DeliveryEvent, Notification, State, StepContext, UnixMs, step};
 
 use crate::EngineState;
 use crate::settle::SharedState;
@@ -29,6 +31,7 @@ pub(super) async fn run(engine: SharedState, worker: WorkerContext) {
     let mut pause_changes = engine.deps.pauses.subscribe();
     let mut known_pauses = engine.current_pauses();
     let (mut remaining_delays, mut next_pass_at) = (PASS_DELAYS.iter(), None);
+    let mut includes_caps = false;
     loop {
         tokio::select! {
             biased;
@@ -42,13 +45,15 @@ pub(super) async fn run(engine: SharedState, worker: WorkerContext) {
                 }
                 remaining_delays = PASS_DELAYS.iter();
             }
+            () = engine.caps_changed.notified() => (remaining_delays, includes_caps) = (PASS_DELAYS.iter(), true),
             () = engine.deps.clock.sleep_until(next_pass_at.unwrap_or_default()), if next_pass_at.is_some() => {
-                if let Err(error) = resume_all_lanes(&engine, &worker).await {
+                if let Err(error) = resume_all_lanes(&engine, &worker, includes_caps).await {
                     engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "resume", error });
                 }
             }
         }
         next_pass_at = remaining_delays.next().map(|delay| engine.deps.clock.monotonic() + *delay);
+        includes_caps &= next_pass_at.is_some();
     }
 }
 
@@ -58,16 +63,17 @@ fn is_any_lifted(previous: &[Pause], current: &[Pause], now: UnixMs) -> bool {
     previous.iter().any(|pause| !pause.is_expired(now) && !current.contains(pause))
 }
 
-async fn resume_all_lanes(engine: &EngineState, worker: &WorkerContext) -> Result<(), StoreError> {
+async fn resume_all_lanes(engine: &EngineState, worker: &WorkerContext, includes_caps: bool) -> Result<(), StoreError> {
     // The whole pass uses one due time, so that the resumed deliveries are claimed in the order of acceptance.
     let context = engine.step_context(None);
     for depth in engine.deps.deliveries.without_history().queue_depths().await?.lanes {
         if depth.waiting > 0 {
-            // No pause defers a delivery for longer.
+            // No pause or cap defers a delivery for longer.
             let until = context.now.plus(Pause::MAX_RECHECK_INTERVAL + CLOCK_SKEW_MARGIN);
             let query = DueQuery { lane: depth.lane, after: context.now, until, limit: max_batch_size() };
             bring_forward(engine, query, worker, |delivery, notification| {
-                resume(engine, delivery, notification, context)
+                let waits_for_cap = matches!(delivery.state, State::Deferred { reason: DeferReason::Cap, .. });
+                if waits_for_cap && !includes_caps { None } else { resume(engine, delivery, notification, context) }
             })
             .await?;
         }

@@ -1,6 +1,7 @@
 //! Admission (which messages may be sent, and when), tested through the API of a complete server.
 
 mod blocks;
+mod caps;
 mod digests;
 mod new_address;
 mod pauses;

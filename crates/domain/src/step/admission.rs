@@ -58,7 +58,7 @@ impl TransitionBuilder<'_> {
     /// Makes the delivery due now. The due time never moves later, so a delivery that is on hold after a restore from
     /// backup stays on hold.
     pub(super) fn on_resumed(&mut self) -> Result<(), StepError> {
-        if !matches!(self.updated.state, State::Deferred { reason: DeferReason::Paused, .. }) {
+        if !matches!(self.updated.state, State::Deferred { reason: DeferReason::Paused | DeferReason::Cap, .. }) {
             return Err(self.invalid_state());
         }
         self.updated.due_at = self.updated.due_at.min(self.context.now);

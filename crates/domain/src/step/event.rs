@@ -30,7 +30,7 @@ pub enum DeliveryEvent {
     },
     /// The claim is released; no call was started.
     Released,
-    /// The delivery was deferred by a pause, and no pause applies to it any more.
+    /// The delivery was deferred by a pause that no longer applies, or by a cap that may have changed.
     Resumed,
     /// The delivery waits for a failing provider, which an operator has now diverted or asked to try again.
     ProviderOverridden,

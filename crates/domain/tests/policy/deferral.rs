@@ -49,7 +49,7 @@ fn defer_for_quiet_hours(wait: Duration) -> AdmissionVerdict {
 }
 
 #[test]
-fn resuming_brings_forward_only_a_delivery_that_a_pause_deferred() {
+fn resuming_brings_forward_only_a_delivery_that_a_pause_or_a_cap_deferred() {
     let class = class(SendOrder::SendThenRecord);
     let delivery_deferred_for = |reason| {
         let until = NOW.plus(Duration::from_secs(30));
@@ -59,7 +59,9 @@ fn resuming_brings_forward_only_a_delivery_that_a_pause_deferred() {
         let transition = step(delivery, &class, DeliveryEvent::Resumed, step_context(false)).ok()?;
         Some((transition.next.state, transition.next.due_at))
     };
-    assert_eq!(resume(&delivery_deferred_for(DeferReason::Paused)), Some((State::Queued, NOW)));
+    for reason in [DeferReason::Paused, DeferReason::Cap] {
+        assert_eq!(resume(&delivery_deferred_for(reason)), Some((State::Queued, NOW)));
+    }
     // An earlier due time is kept, because a hold after a restore depends on it.
     let due_at = NOW.minus(Duration::from_secs(1));
     assert_eq!(
