@@ -23,7 +23,14 @@ impl Config {
     /// Returns all warnings about this configuration.
     #[must_use]
     pub fn warnings(&self) -> Vec<ConfigWarning> {
+        self.missing_public_url_warning().into_iter().chain(self.startup_warnings()).collect()
+    }
+
+    /// Returns those that a server reports at once. Many installations send no email that needs a link.
+    #[must_use]
+    pub fn startup_warnings(&self) -> Vec<ConfigWarning> {
         self.public_url_warning()
+            .filter(|_| self.http.public_url.is_some())
             .into_iter()
             .chain(self.path_prefix_warning())
             .chain(self.stored_warnings())
@@ -154,6 +161,11 @@ impl Config {
             let key = format!("classes.{name}.track");
             Some(ConfigWarning { key, message: obstacle?.to_owned(), is_serious: false })
         })
+    }
+
+    #[must_use]
+    pub fn missing_public_url_warning(&self) -> Option<ConfigWarning> {
+        self.public_url_warning().filter(|_| self.http.public_url.is_none())
     }
 
     /// Warns if real email carries unsubscribe links but `http.public_url` is unset or not HTTPS.

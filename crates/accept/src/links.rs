@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress, SealingKey, open_link};
@@ -90,6 +91,9 @@ impl LinkSealer {
         let email_slots = slots.iter().filter(|slot| slot.channel == ChannelKind::Email);
         let tokens: BTreeMap<String, String> =
             email_slots.map(|slot| (slot.name.clone(), create_token(slot))).collect();
+        if unsubscribe && policy.links.is_unreachable && !tokens.is_empty() {
+            policy.links.was_unreachable_link_made.store(true, Ordering::Relaxed);
+        }
         (!tokens.is_empty()).then(|| RecipientLinks { base: policy.links.base_url.clone(), unsubscribe, tokens })
     }
 

@@ -40,8 +40,9 @@ impl SettingsHost for LiveConfig {
 
     fn warnings(&self) -> Vec<SettingWarning> {
         let config = &self.current().config;
-        let warnings = config.warnings().into_iter().chain(cap_warnings(config, &self.template_catalog.borrow()));
-        (warnings.chain(self.delivery_warnings()))
+        let warnings =
+            config.startup_warnings().into_iter().chain(cap_warnings(config, &self.template_catalog.borrow()));
+        (warnings.chain(self.link_warning()).chain(self.delivery_warnings()))
             .map(|ConfigWarning { key, message, is_serious }| SettingWarning { key, message, serious: is_serious })
             .collect()
     }

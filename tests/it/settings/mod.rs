@@ -242,3 +242,20 @@ fn settings_that_are_not_editable_stay_in_effect() {
     assert!(status == 403 && detail.contains("settings.editable"), "{detail}");
     assert_eq!(outcome(&server, &server.send("k", &email("ann@example.com"))), "accepted by pretend");
 }
+
+#[test]
+fn a_missing_public_url_is_reported_once_an_email_needs_a_link() {
+    let server = start("");
+    let stub = start_mail_server(&server, PASSWORD);
+    server.put(MAIN, &smtp_provider(&stub, PASSWORD));
+    let is_reported = || server.get("/v1/settings").to_string().contains("have an unsubscribe link");
+    let mut request = email("ann@example.com");
+    server.send("receipt", &request);
+    assert!(!is_reported());
+    request["class"] = json!("marketing");
+    server.send("offer", &request);
+    server.put("/v1/settings/classes/transactional", &json!({"caps": []}));
+    assert!(is_reported());
+    server.put("/v1/settings/http/public_url", &json!({"value": "https://notify.example.com"}));
+    assert!(!is_reported());
+}

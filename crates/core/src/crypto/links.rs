@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -221,6 +222,8 @@ pub struct LinkPolicy {
     pub base_url: String,
     /// Whether real email is sent although `base_url` is only the listen address. Tracking would break its links.
     pub is_unreachable: bool,
+    /// Whether this node has made an unsubscribe link while `is_unreachable`. It is kept across reloads.
+    pub was_unreachable_link_made: Arc<AtomicBool>,
     /// The sender name shown on the pages.
     pub sender: Option<String>,
     /// The first key encrypts new links; all keys are tried for decryption. The installation's own key is tried too,
