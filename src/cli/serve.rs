@@ -310,8 +310,8 @@ impl StartupInfo<'_> {
 fn curl_example(url: &str, bearer: &str) -> String {
     format!(
         "  curl -sS {url}/v1/notifications \\\n    -H \"Authorization: Bearer {bearer}\" \\\n    \
-         -H 'Content-Type: application/json' -H 'Idempotency-Key: hello-1' \\\n    \
-         -d '{{\"class\":\"transactional\",\"to\":{{\"email\":\"ada@example.com\"}},\
-         \"content\":{{\"subject\":\"Hello\",\"text\":\"It works.\"}}}}'"
+         -H 'Content-Type: application/json' -H 'Idempotency-Key: order-41/shipped' \\\n    \
+         -d '{{\"class\":\"receipt\",\"to\":{{\"email\":\"bob@example.com\"}},\
+         \"template\":\"order_shipped\",\"data\":{{\"order\":41}}}}'"
     )
 }
