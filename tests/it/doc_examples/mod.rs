@@ -45,11 +45,16 @@ fn run_block(session: &mut Session, mut block: Block) -> usize {
 }
 
 #[test]
-fn the_readme_sends_a_template_detects_a_duplicate_and_applies_a_cap() {
-    let session = run_page("README.md", ServerStart::Explicit);
-    assert_eq!(session.subjects_sent_to("bob@example.com", 1), ["Order 41 has shipped"]);
-    // Seven requests: one duplicate, and one over the cap.
-    assert_eq!(session.subjects_sent_to("ada@example.com", 5), ["Welcome, Ada"; 5]);
+fn the_readme_sends_one_email_for_two_requests_without_a_warning() {
+    let mut session = run_page("README.md", ServerStart::Explicit);
+    session.run("README.md", "", "ntf_");
+    let outbox = "curl 'http://127.0.0.1:8090/v1/outbox?wait=30' -H \"Authorization: Bearer $(cat .belfry/api-key)\"";
+    session.run(
+        "README.md",
+        &format!("{outbox} | grep -o '\"subject\":[^,]*' | grep -c 'Order 41 has shipped' | grep -x 1"),
+        "1",
+    );
+    assert_eq!(session.warnings(), [""; 0]);
 }
 
 #[test]
@@ -57,6 +62,8 @@ fn quickstart() {
     let session = run_page("docs/quickstart.md", ServerStart::Explicit);
     assert_eq!(session.subjects_sent_to("you@example.com", 1), ["Test from Belfry"]);
     assert_eq!(session.subjects_sent_to("ada@example.com", 1), ["Order 42 has shipped"]);
+    assert_eq!(session.subjects_sent_to("cy@example.com", 3), ["Welcome, Cy"; 3]);
+    assert_eq!(session.warnings(), [""; 0]);
 }
 
 #[test]

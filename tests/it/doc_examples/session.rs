@@ -56,6 +56,8 @@ pub struct Session {
     smtp: SmtpStub,
     redis: Option<RedisServer>,
     previous_command: String,
+    /// What the commands have printed.
+    transcript: String,
     /// The notification id in the latest output. It replaces the example ids in later commands.
     latest_notification_id: String,
     /// Holds the examples' working directory and the session's own files.
@@ -78,6 +80,7 @@ impl Session {
             smtp: runtime.block_on(SmtpStub::start(SmtpScript::default())),
             redis: needs_redis.then(RedisServer::start_default),
             previous_command: String::new(),
+            transcript: String::new(),
             latest_notification_id: String::new(),
             root_dir: root,
             _smtp_runtime: runtime,
@@ -120,6 +123,14 @@ impl Session {
         if let Some(id) = output.rfind("ntf_").and_then(|start| output.get(start..start + "ntf_".len() + 24)) {
             id.clone_into(&mut self.latest_notification_id);
         }
+        self.transcript.push_str(&output);
+    }
+
+    /// Returns the lines in which a command or the server has printed a warning.
+    pub fn warnings(&self) -> Vec<String> {
+        let log = fs::read_to_string(self.root_dir.path().join("server.log")).unwrap();
+        let lines = self.transcript.lines().chain(log.lines());
+        lines.filter(|line| line.to_lowercase().contains("warn")).map(str::to_owned).collect()
     }
 
     /// Waits until the SMTP server has `count` emails for `address`, and returns all subjects sent to that address.
