@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use belfry_api::key_format::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_domain::ChannelKind;
 
-use super::{Config, Origin, StoreKind, class};
+use super::{Config, Origin, StoreKind, caps, class};
 
 /// A warning about one configuration key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,10 +23,12 @@ impl Config {
     /// Returns all warnings about this configuration.
     #[must_use]
     pub fn warnings(&self) -> Vec<ConfigWarning> {
-        self.missing_public_url_warning().into_iter().chain(self.startup_warnings()).collect()
+        let warnings = self.missing_public_url_warning().into_iter().chain(self.startup_warnings());
+        warnings.chain(self.unused_cap_warnings()).collect()
     }
 
-    /// Returns those that a server reports at once. Many installations send no email that needs a link.
+    /// Returns those that a server reports at once. Many installations send no email that needs a link, and every
+    /// stored cap is unused until a class is changed to list it.
     #[must_use]
     pub fn startup_warnings(&self) -> Vec<ConfigWarning> {
         self.public_url_warning()
@@ -66,6 +68,16 @@ impl Config {
                       its schedules, or add it again; allow = [\"*\"] sends for real"
                     .into(),
             is_serious: true,
+        })
+    }
+
+    fn unused_cap_warnings(&self) -> impl Iterator<Item = ConfigWarning> {
+        self.caps.keys().filter(|name| caps::classes_using_cap(&self.classes, name).is_empty()).map(|name| {
+            ConfigWarning {
+                key: format!("caps.{name}"),
+                message: "has no effect: add it to the caps of a class".into(),
+                is_serious: false,
+            }
         })
     }
 

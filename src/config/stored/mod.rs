@@ -206,14 +206,11 @@ impl Config {
         let overridden = self.stored.overridden_keys.iter();
         let overridden =
             overridden.map(|(key, origin)| (key.clone(), format!("is stored, but {origin} overrides it"), false));
-        let unused_caps = self.caps.keys().filter(|name| caps::classes_using_cap(&self.classes, name).is_empty());
-        let unused_caps = unused_caps
-            .map(|name| (format!("caps.{name}"), "has no effect: add it to the caps of a class".to_owned(), false));
         let live_key = format!("environments.{LIVE_ENVIRONMENT}");
         let is_live_restricted =
             self.environments.contains_key(LIVE_ENVIRONMENT) && self.fixed_origin(&live_key).is_none();
         let live = is_live_restricted.then(|| (live_key, "sends production messages to the outbox".to_owned(), false));
-        let warnings = invalid.chain(overridden).chain(unused_caps).chain(live);
+        let warnings = invalid.chain(overridden).chain(live);
         warnings.map(|(key, message, is_serious)| ConfigWarning { key, message, is_serious }).collect()
     }
 }

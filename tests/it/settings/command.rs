@@ -57,9 +57,10 @@ fn slow_a_provider_is_set_checked_tested_and_exported_from_the_command_line() {
     assert!(run("settings set providers.main --file password=password.txt", 0).contains("(set)"));
     assert!(run("doctor", 3).contains("http.public_url"));
     let cap = run("settings set caps.few per=scope limit=1 window=1h on_limit=defer templates=nope --unset limt", 0);
-    for warning in ["caps.few has no effect", "\"nope\" does not exist", "limt is not stored"] {
+    for warning in ["once a class lists it", "\"nope\" does not exist", "limt is not stored"] {
         assert!(cap.contains(warning), "{cap}");
     }
+    assert!(run("doctor", 3).contains("caps.few has no effect"));
     assert!(
         run("settings delete caps.few", 0).contains("Deleted")
             && run("settings delete caps.few", 0).contains("Nothing")

@@ -251,7 +251,10 @@ fn format_changes(
     } else {
         format_table(style, ENTRY_COLUMNS, &rows)
     };
-    summary + &new_notes.unwrap_or_default()
+    let next_step = (before.is_none() && after.section == "caps").then(|| {
+        format!("\nIt applies once a class lists it: belfry settings set classes.CLASS caps={}\n", after.name)
+    });
+    summary + &new_notes.unwrap_or_default() + &next_step.unwrap_or_default()
 }
 
 /// Returns the key, value and source of each of the entry's settings.
