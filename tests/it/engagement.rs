@@ -267,3 +267,21 @@ fn only_sinks_that_subscribe_get_opens_and_clicks() {
         });
     }
 }
+
+#[test]
+fn slow_a_broadcast_with_more_than_a_page_of_results_has_whole_totals() {
+    const ROW_COUNT: usize = 2_200;
+    let server = LiveServer::start(Runtime::new().unwrap(), "", &[]);
+    let notification = json!({"class": "marketing", "channels": ["email"], "content": {"subject": "Hi", "text": "Hi"}});
+    let broadcast = server.post("/v1/broadcasts", "k", &json!({"name": "Sale", "notification": notification}));
+    let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
+    let rows = (0..ROW_COUNT).map(|number| json!({"to": {"email": format!("user{number}@example.com")}}));
+    server.put(&format!("{path}/audience"), &rows.collect());
+    server.post("/v1/suppressions", "k", &json!({"channel": "email", "address": "user7@example.com"}));
+    server.post(&format!("{path}/start"), "k", &json!({}));
+    let results = wait_until("the totals have every row but one", Duration::from_secs(120), || {
+        Some(server.get(&format!("{path}/results"))).filter(|results| results["totals"]["sent"] == ROW_COUNT - 1)
+    });
+    let next_page = server.get(&format!("{path}/results?cursor={}", results["next_cursor"].as_str().unwrap()));
+    assert_eq!(next_page["totals"], Value::Null);
+}
