@@ -130,7 +130,7 @@ fn built_in_templates_read_only_peoples_names() {
 #[test]
 fn a_full_digest_is_not_clipped_and_counts_what_it_leaves_out() {
     let catalog = TemplateCatalog::built_in().unwrap();
-    let item = json!({"data": {"title": "A comment on the plan", "text": "word ".repeat(80), "author": "Ann",
+    let item = json!({"data": {"title": "A comment on the plan", "text": "слово ".repeat(80), "author": "Ann",
         "url": "https://shop.example/documents/12345678/comments/12345678"}});
     for (count, is_complete) in [(100, true), (500, false)] {
         let data = json!({"count": count, "items": vec![&item; count]}).to_string();
