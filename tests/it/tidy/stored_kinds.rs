@@ -53,7 +53,7 @@ const KINDS: &[(Backup, &str, &str)] = &[
     (
         NotCopied,
         "Cap counts, sign-in attempts and other idempotency keys",
-        "FailedAttempts RecordedRequests DedupWindows UsedState cap",
+        "FailedAttempts RecordedRequests DedupWindows UsedState Streak cap",
     ),
     (
         NotCopied,
