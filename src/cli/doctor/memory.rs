@@ -11,8 +11,8 @@ use super::{CheckResult, CheckVerdict};
 use crate::app::{Stores, probe};
 use crate::config::{Config, PolicyParts};
 
-const RECORD_BYTES_WITH_CONTENT: f64 = 1_800.0;
-const RECORD_BYTES_WITHOUT_CONTENT: f64 = 1_200.0;
+const RECORD_BYTES_WITH_CONTENT: f64 = 1_900.0;
+const RECORD_BYTES_WITHOUT_CONTENT: f64 = 1_300.0;
 const BYTES_PER_TOMBSTONE: f64 = 65.0;
 const BYTES_PER_MOVED_RECORD: f64 = 60.0;
 /// With a device, preferences and five subscriptions.
