@@ -156,8 +156,8 @@ pub(crate) fn check_suppressed(planned: &PlannedNotification, policy: &PolicySou
         let cause = if reasons.any(|reason| reason.code == ReasonCode::RecipientBlocked) {
             "its recipient is blocked. Lift the block if they should get messages again."
         } else {
-            "its address is suppressed. Lift the suppression if the address works again, or set the class's escalation \
-             to fall back to another channel."
+            "its address is suppressed. Lift the suppression if the address works again, or send on another channel \
+             too."
         };
         let message = format!("The required message {} will not be sent, because {cause}", planned.notification.id);
         warnings.add(WarningCode::RequiredSuppressed, message);

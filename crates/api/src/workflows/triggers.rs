@@ -192,8 +192,8 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
 /// workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has `expires_at`.
 /// An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later triggers.
 ///
-/// With `sequence`, triggers that have one are selected by it instead of by their arrival, and always lose their unsent
-/// messages.
+/// With `sequence`, triggers that have one are selected by it instead of by their arrival. Every trigger that it
+/// cancels then loses its unsent messages.
 #[utoipa::path(
     post,
     path = "/v1/workflows/{name}/cancel",
