@@ -212,7 +212,7 @@ pub fn omits_unsubscribe(catalog: &TemplateCatalog, name: &str, classes: &ClassP
         text.split("{%").skip(1).any(|tag| tag.split("%}").next().is_some_and(|tag| tag.contains("unsubscribe_url")))
     };
     let needs_link = || !template.files.files.values().filter(prints_link).all(tests_link);
-    classes.get(class.unwrap_or(DEFAULT_CLASS)).is_some_and(|page| !page.offers_unsubscribe)
+    classes.get(class.unwrap_or(DEFAULT_CLASS)).is_none_or(|page| !page.offers_unsubscribe)
         && (class.is_some() || !needs_link())
 }
 
