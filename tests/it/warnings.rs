@@ -204,7 +204,7 @@ fn a_preview_warns_of_what_its_messages_would_cost_or_risk() {
     let filler = "x".repeat(80);
     for (key, channel, body, expected, segments) in [
         ("plain", "email", link("Shop"), "", None),
-        ("long", "email", link("Shop").repeat(900), "email_clipped", None),
+        ("long", "email", link(&"x".repeat(460)).repeat(200), "email_clipped", None),
         ("url", "email", link("https://shop.example"), "tracked_url", None),
         ("gsm", "sms", format!("It's {filler}"), "", Some(2)),
         ("quote", "sms", format!("It’s {filler}"), "sms_character", Some(4)),

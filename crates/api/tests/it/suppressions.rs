@@ -217,7 +217,7 @@ async fn a_suppressed_notification_ends_at_once_and_duplicates_get_the_first_res
     let body = first_response.json();
     assert_eq!((first_response.status.as_u16(), &body["state"]), (202, &json!("suppressed")), "{body}");
     assert_eq!(delivery_states(&body), ["suppressed"]);
-    assert_eq!(body["deliveries"][0]["reason"], "Suppressed: an earlier message to this address hard-bounced.");
+    assert_eq!(body["deliveries"][0]["reason"], "Suppressed: an earlier message to this address bounced.");
     let path = format!("/v1/notifications/{}", body["id"].as_str().unwrap());
     let notification = app.get(&path).await.json();
     let timeline_kinds: Vec<_> = notification["deliveries"][0]["timeline"]

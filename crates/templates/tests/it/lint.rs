@@ -295,7 +295,7 @@ fn warnings_of(channel: &str, track: &[Tracked], files: &[(&str, &str)]) -> Vec<
 
 #[test]
 fn an_email_is_judged_as_it_is_sent_with_its_tracked_links() {
-    let many_links = "<p><a href=\"https://shop.example/a\">An offer</a></p>\n".repeat(900);
+    let many_links = format!("<p><a href=\"https://shop.example/a\">An offer</a> {}</p>", "x".repeat(440)).repeat(200);
     for (html, if_tracked) in [
         (many_links.as_str(), &["large_mail"][..]),
         ("<a href=\"https://shop.example/a\">https://shop.example/a</a>", &["tracked_url"]),
