@@ -3838,6 +3838,8 @@ export interface components {
              */
             gaps?: number;
             has_more: boolean;
+            /** @description True if the column `id` holds the ids of stored recipients, whom the rows do not name. Only on the first page. */
+            ids_are_recipients?: boolean;
             /** @description True if inline content has `{{`. Only a template fills variables, so it would be sent as written. */
             literal_placeholders?: boolean;
             /** @description True if recipients can unsubscribe from the class, but the template's email does not show the link. */
@@ -3889,6 +3891,11 @@ export interface components {
             sendable_ids?: string[];
             /**
              * Format: int64
+             * @description The SMS segments of the `sendable` rows. Absent if they have no SMS.
+             */
+            sms_segments?: number;
+            /**
+             * Format: int64
              * @description Rows whose address is suppressed or whose recipient has opted out.
              */
             suppressed: number;
@@ -3930,6 +3937,8 @@ export interface components {
              * @description A provider or the inbox took it, and no bounce is known.
              */
             sent: number;
+            /** @description Only on the first page, and only if more follow. */
+            totals?: components["schemas"]["BroadcastTotals"];
             /**
              * Format: int64
              * @description It may have arrived.
@@ -3943,6 +3952,22 @@ export interface components {
         };
         /** @enum {string} */
         BroadcastState: "draft" | "ready" | "running" | "paused" | "done" | "aborted";
+        /**
+         * @description The whole broadcast, from the counters of the last 90 days. They count each channel of a notification, and lack the
+         *     last seconds of a node that was killed.
+         */
+        BroadcastTotals: {
+            /**
+             * Format: int64
+             * @description Confirmed by a receipt or by what the recipient did, and not bounced later.
+             */
+            delivered: number;
+            /**
+             * Format: int64
+             * @description A provider or the inbox took it. It may have bounced since.
+             */
+            sent: number;
+        };
         /** @description All of the caller's broadcasts, newest first. */
         Broadcasts: {
             data: components["schemas"]["Broadcast"][];
@@ -4522,6 +4547,8 @@ export interface components {
             /** @description Absent if it gets the messages of every brand. */
             brand?: string;
             channel: components["schemas"]["Channel"];
+            /** @description Present if the platform has reported the webhook as deleted. Nothing is sent until the URL is replaced. */
+            gone?: boolean;
             id: string;
             slack?: components["schemas"]["SlackTarget"];
         };
@@ -6331,6 +6358,12 @@ export interface components {
              *     one, is `superseded`: it sends nothing and changes no profile.
              */
             sequence?: number;
+            /**
+             * Format: date-time
+             * @description When the runs start, at most three years ahead. The topics are read then. Until then, the trigger can be
+             *     replaced and cancelled. A time that has passed means now.
+             */
+            start_at?: string;
             to: components["schemas"]["TriggerAudience"];
         };
         /** @description Needs exactly one of `notification`, `trigger`, `idempotency_key`, and `workflow` with `cancel_key`. */
@@ -6843,6 +6876,8 @@ export interface components {
             id: string;
         };
         PublishedTemplate: {
+            /** @description The version's lint findings. Absent if it has none. */
+            lint?: components["schemas"]["LintFinding"][];
             name: string;
             /** @description The stored version that was live before. */
             previous?: string | null;
@@ -8205,8 +8240,13 @@ export interface components {
             sequence?: number;
             skipped: components["schemas"]["SkippedRecipients"];
             /**
-             * @description `fanning_out` while runs are being created, `running` while a run can still send, `failed` while only a redrive
-             *     can, `done`, or `cancelled`.
+             * Format: date-time
+             * @description The request's `start_at`, unless it had passed.
+             */
+            start_at?: string;
+            /**
+             * @description `scheduled` until `start_at`, `fanning_out` while runs are being created, `running` while a run can still send,
+             *     `failed` while only a redrive can, `done`, or `cancelled`.
              */
             state: string;
             /**
@@ -8253,6 +8293,11 @@ export interface components {
              * @description The request's `sequence`.
              */
             sequence?: number;
+            /**
+             * Format: date-time
+             * @description The request's `start_at`, unless it had passed.
+             */
+            start_at?: string;
             /** @description Present if a higher `sequence`, or a cancellation with the same, had arrived first. The trigger sends nothing. */
             superseded?: boolean;
             /** @description The version of the workflow that all the trigger's runs use. */
@@ -9242,7 +9287,7 @@ export interface components {
     parameters: never;
     requestBodies: never;
     headers: {
-        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `reply_to_needs_smtputf8`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `guests_share_email`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, and more may be added. */
+        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `reply_to_needs_smtputf8`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `guests_share_email`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, `email_clipped`, `tracked_url`, `sms_character`, `id_is_not_recipient`, `topic_read_early`, `replace_forgets_exits`, `address_changed`, `optional_class`, `quiet_hours_past_expiry`, and more may be added. */
         "Belfry-Warning": string;
         /** @description The API key's remaining allowance on this node. Present if rate limiting is configured and the request was counted or exceeded the limit. */
         RateLimit: string;

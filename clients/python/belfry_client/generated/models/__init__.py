@@ -34,6 +34,7 @@ from .broadcast_notification_metadata import BroadcastNotificationMetadata
 from .broadcast_preview import BroadcastPreview
 from .broadcast_rate import BroadcastRate
 from .broadcast_results import BroadcastResults
+from .broadcast_totals import BroadcastTotals
 from .broadcasts import Broadcasts
 from .cancel import Cancel
 from .cancel_held import CancelHeld
@@ -474,6 +475,7 @@ __all__ = (
     "BroadcastRate",
     "BroadcastResults",
     "Broadcasts",
+    "BroadcastTotals",
     "Cancel",
     "CancelHeld",
     "Cancellation",

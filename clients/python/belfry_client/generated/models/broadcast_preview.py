@@ -48,6 +48,8 @@ class BroadcastPreview:
         gap_rows (list[RowProblem] | Unset): The first rows with a gap on this page.
         gaps (int | Unset): `sendable` rows whose message would show a gap, because the template prints an empty cell
             without a fallback.
+        ids_are_recipients (bool | Unset): True if the column `id` holds the ids of stored recipients, whom the rows do
+            not name. Only on the first page.
         literal_placeholders (bool | Unset): True if inline content has `{{`. Only a template fills variables, so it
             would be sent as written.
         missing_unsubscribe (bool | Unset): True if recipients can unsubscribe from the class, but the template's email
@@ -58,6 +60,7 @@ class BroadcastPreview:
         rate_limited_by (str | Unset): The provider whose `rate_limit` decides `duration_ms`.
         sendable_hashes (list[str] | Unset): For each of `sendable_ids`, a hash of the row's values.
         sendable_ids (list[str] | Unset): The notification IDs of the `sendable` rows, if the request has `ids`.
+        sms_segments (int | Unset): The SMS segments of the `sendable` rows. Absent if they have no SMS.
         unreachable_links (bool | Unset): True if recipients could not open the unsubscribe link, because
             `http.public_url` is not set or is local.
     """
@@ -89,6 +92,8 @@ class BroadcastPreview:
     conflicting: int | Unset = UNSET
     connection_limit: ConnectionLimit | Unset = UNSET
     sendable_hashes: list[str] | Unset = UNSET
+    ids_are_recipients: bool | Unset = UNSET
+    sms_segments: int | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -145,6 +150,8 @@ class BroadcastPreview:
 
         gaps = self.gaps
 
+        ids_are_recipients = self.ids_are_recipients
+
         literal_placeholders = self.literal_placeholders
 
         missing_unsubscribe = self.missing_unsubscribe
@@ -164,6 +171,8 @@ class BroadcastPreview:
         sendable_ids: list[str] | Unset = UNSET
         if not isinstance(self.sendable_ids, Unset):
             sendable_ids = self.sendable_ids
+
+        sms_segments = self.sms_segments
 
         unreachable_links = self.unreachable_links
 
@@ -200,6 +209,8 @@ class BroadcastPreview:
             field_dict["gap_rows"] = gap_rows
         if gaps is not UNSET:
             field_dict["gaps"] = gaps
+        if ids_are_recipients is not UNSET:
+            field_dict["ids_are_recipients"] = ids_are_recipients
         if literal_placeholders is not UNSET:
             field_dict["literal_placeholders"] = literal_placeholders
         if missing_unsubscribe is not UNSET:
@@ -214,6 +225,8 @@ class BroadcastPreview:
             field_dict["sendable_hashes"] = sendable_hashes
         if sendable_ids is not UNSET:
             field_dict["sendable_ids"] = sendable_ids
+        if sms_segments is not UNSET:
+            field_dict["sms_segments"] = sms_segments
         if unreachable_links is not UNSET:
             field_dict["unreachable_links"] = unreachable_links
 
@@ -288,6 +301,8 @@ class BroadcastPreview:
 
         gaps = d.pop("gaps", UNSET)
 
+        ids_are_recipients = d.pop("ids_are_recipients", UNSET)
+
         literal_placeholders = d.pop("literal_placeholders", UNSET)
 
         missing_unsubscribe = d.pop("missing_unsubscribe", UNSET)
@@ -301,6 +316,8 @@ class BroadcastPreview:
         sendable_hashes = cast(list[str], d.pop("sendable_hashes", UNSET))
 
         sendable_ids = cast(list[str], d.pop("sendable_ids", UNSET))
+
+        sms_segments = d.pop("sms_segments", UNSET)
 
         unreachable_links = d.pop("unreachable_links", UNSET)
 
@@ -324,6 +341,7 @@ class BroadcastPreview:
             expiry_ms=expiry_ms,
             gap_rows=gap_rows,
             gaps=gaps,
+            ids_are_recipients=ids_are_recipients,
             literal_placeholders=literal_placeholders,
             missing_unsubscribe=missing_unsubscribe,
             missing_variables=missing_variables,
@@ -331,6 +349,7 @@ class BroadcastPreview:
             rate_limited_by=rate_limited_by,
             sendable_hashes=sendable_hashes,
             sendable_ids=sendable_ids,
+            sms_segments=sms_segments,
             unreachable_links=unreachable_links,
         )
 

@@ -1,12 +1,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
 from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.broadcast_totals import BroadcastTotals
+
 
 T = TypeVar("T", bound="BroadcastResults")
 
@@ -28,6 +32,9 @@ class BroadcastResults:
             `progress.left`.
         category (str | Unset): Their category, or else their class. Absent if the page is empty.
         next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
+        totals (BroadcastTotals | Unset): The whole broadcast, from the counters of the last 90 days. They count each
+            channel of a notification, and lack the
+            last seconds of a node that was killed.
     """
 
     group: str
@@ -39,6 +46,7 @@ class BroadcastResults:
     waiting: int
     category: str | Unset = UNSET
     next_cursor: str | Unset = UNSET
+    totals: BroadcastTotals | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -60,6 +68,10 @@ class BroadcastResults:
 
         next_cursor = self.next_cursor
 
+        totals: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.totals, Unset):
+            totals = self.totals.to_dict()
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -77,11 +89,15 @@ class BroadcastResults:
             field_dict["category"] = category
         if next_cursor is not UNSET:
             field_dict["next_cursor"] = next_cursor
+        if totals is not UNSET:
+            field_dict["totals"] = totals
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.broadcast_totals import BroadcastTotals  # noqa: PLC0415
+
         d = dict(src_dict)
         group = d.pop("group")
 
@@ -101,6 +117,13 @@ class BroadcastResults:
 
         next_cursor = d.pop("next_cursor", UNSET)
 
+        _totals = d.pop("totals", UNSET)
+        totals: BroadcastTotals | Unset
+        if isinstance(_totals, Unset):
+            totals = UNSET
+        else:
+            totals = BroadcastTotals.from_dict(_totals)
+
         broadcast_results = cls(
             group=group,
             has_more=has_more,
@@ -111,6 +134,7 @@ class BroadcastResults:
             waiting=waiting,
             category=category,
             next_cursor=next_cursor,
+            totals=totals,
         )
 
         broadcast_results.additional_properties = d

@@ -24,6 +24,8 @@ class Destination:
         channel (str):
         id (str):
         brand (str | Unset): Absent if it gets the messages of every brand.
+        gone (bool | Unset): Present if the platform has reported the webhook as deleted. Nothing is sent until the URL
+            is replaced.
         slack (SlackTarget | Unset): A conversation in the brand's Slack workspace: exactly one of `channel`, `user` and
             `email`.
     """
@@ -33,6 +35,7 @@ class Destination:
     id: str
     brand: str | Unset = UNSET
     slack: SlackTarget | Unset = UNSET
+    gone: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -43,6 +46,8 @@ class Destination:
         id = self.id
 
         brand = self.brand
+
+        gone = self.gone
 
         slack: dict[str, Any] | Unset = UNSET
         if not isinstance(self.slack, Unset):
@@ -59,6 +64,8 @@ class Destination:
         )
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if gone is not UNSET:
+            field_dict["gone"] = gone
         if slack is not UNSET:
             field_dict["slack"] = slack
 
@@ -77,6 +84,8 @@ class Destination:
 
         brand = d.pop("brand", UNSET)
 
+        gone = d.pop("gone", UNSET)
+
         _slack = d.pop("slack", UNSET)
         slack: SlackTarget | Unset
         if isinstance(_slack, Unset):
@@ -89,6 +98,7 @@ class Destination:
             channel=channel,
             id=id,
             brand=brand,
+            gone=gone,
             slack=slack,
         )
 

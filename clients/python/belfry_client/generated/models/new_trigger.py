@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import datetime
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
@@ -56,6 +57,9 @@ class NewTrigger:
             row's version or an
             event's time. A trigger that arrives after a higher one, or after a cancellation with the same or a higher
             one, is `superseded`: it sends nothing and changes no profile.
+        start_at (datetime.datetime | Unset): When the runs start, at most three years ahead. The topics are read then.
+            Until then, the trigger can be
+            replaced and cancelled. A time that has passed means now.
     """
 
     to: TriggerAudience
@@ -74,6 +78,7 @@ class NewTrigger:
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     sequence: int | Unset = UNSET
+    start_at: datetime.datetime | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
@@ -131,6 +136,10 @@ class NewTrigger:
 
         sequence = self.sequence
 
+        start_at: str | Unset = UNSET
+        if not isinstance(self.start_at, Unset):
+            start_at = self.start_at.isoformat()
+
         field_dict: dict[str, Any] = {}
 
         field_dict.update(
@@ -168,6 +177,8 @@ class NewTrigger:
             field_dict["scope"] = scope
         if sequence is not UNSET:
             field_dict["sequence"] = sequence
+        if start_at is not UNSET:
+            field_dict["start_at"] = start_at
 
         return field_dict
 
@@ -242,6 +253,13 @@ class NewTrigger:
 
         sequence = d.pop("sequence", UNSET)
 
+        _start_at = d.pop("start_at", UNSET)
+        start_at: datetime.datetime | Unset
+        if isinstance(_start_at, Unset):
+            start_at = UNSET
+        else:
+            start_at = datetime.datetime.fromisoformat(_start_at)
+
         new_trigger = cls(
             to=to,
             actor=actor,
@@ -259,6 +277,7 @@ class NewTrigger:
             replace=replace,
             scope=scope,
             sequence=sequence,
+            start_at=start_at,
         )
 
         return new_trigger

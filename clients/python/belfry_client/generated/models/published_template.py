@@ -9,6 +9,7 @@ from attrs import field as _attrs_field
 from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
+    from ..models.lint_finding import LintFinding
     from ..models.template_warning import TemplateWarning
 
 
@@ -22,6 +23,7 @@ class PublishedTemplate:
         name (str):
         version (str):
         warnings (list[TemplateWarning]):
+        lint (list[LintFinding] | Unset): The version's lint findings. Absent if it has none.
         previous (None | str | Unset): The stored version that was live before.
     """
 
@@ -29,6 +31,7 @@ class PublishedTemplate:
     version: str
     warnings: list[TemplateWarning]
     previous: None | str | Unset = UNSET
+    lint: list[LintFinding] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -40,6 +43,13 @@ class PublishedTemplate:
         for warnings_item_data in self.warnings:
             warnings_item = warnings_item_data.to_dict()
             warnings.append(warnings_item)
+
+        lint: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.lint, Unset):
+            lint = []
+            for lint_item_data in self.lint:
+                lint_item = lint_item_data.to_dict()
+                lint.append(lint_item)
 
         previous: None | str | Unset
         if isinstance(self.previous, Unset):
@@ -56,6 +66,8 @@ class PublishedTemplate:
                 "warnings": warnings,
             }
         )
+        if lint is not UNSET:
+            field_dict["lint"] = lint
         if previous is not UNSET:
             field_dict["previous"] = previous
 
@@ -63,6 +75,7 @@ class PublishedTemplate:
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.lint_finding import LintFinding  # noqa: PLC0415
         from ..models.template_warning import TemplateWarning  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -77,6 +90,15 @@ class PublishedTemplate:
 
             warnings.append(warnings_item)
 
+        _lint = d.pop("lint", UNSET)
+        lint: list[LintFinding] | Unset = UNSET
+        if _lint is not UNSET:
+            lint = []
+            for lint_item_data in _lint:
+                lint_item = LintFinding.from_dict(lint_item_data)
+
+                lint.append(lint_item)
+
         def _parse_previous(data: object) -> None | str | Unset:
             if data is None:
                 return data
@@ -90,6 +112,7 @@ class PublishedTemplate:
             name=name,
             version=version,
             warnings=warnings,
+            lint=lint,
             previous=previous,
         )
 

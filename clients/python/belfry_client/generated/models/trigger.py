@@ -32,9 +32,9 @@ class Trigger:
         runs_without_address (int): The number of runs whose recipient had no address for one of the `send` steps.
         skipped (SkippedRecipients): Who got no run, and why. A person is counted once for each topic or list through
             which they were reached.
-        state (str): `fanning_out` while runs are being created, `running` while a run can still send, `failed` while
-            only a redrive
-            can, `done`, or `cancelled`.
+        state (str): `scheduled` until `start_at`, `fanning_out` while runs are being created, `running` while a run can
+            still send,
+            `failed` while only a redrive can, `done`, or `cancelled`.
         topics (list[str]):
         version (str):
         workflow (str): The workflow's name, or `@topic` for a topic notification.
@@ -48,6 +48,7 @@ class Trigger:
         reference (str | Unset): The request's `reference`.
         scope (str | Unset): The request's `scope`.
         sequence (int | Unset): The request's `sequence`.
+        start_at (datetime.datetime | Unset): The request's `start_at`, unless it had passed.
         superseded (bool | Unset): Present if a higher `sequence`, or a cancellation with the same, had arrived first.
             The trigger is then
             `cancelled` and has no runs.
@@ -74,6 +75,7 @@ class Trigger:
     scope: str | Unset = UNSET
     sequence: int | Unset = UNSET
     superseded: bool | Unset = UNSET
+    start_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -123,6 +125,10 @@ class Trigger:
 
         sequence = self.sequence
 
+        start_at: str | Unset = UNSET
+        if not isinstance(self.start_at, Unset):
+            start_at = self.start_at.isoformat()
+
         superseded = self.superseded
 
         field_dict: dict[str, Any] = {}
@@ -160,6 +166,8 @@ class Trigger:
             field_dict["scope"] = scope
         if sequence is not UNSET:
             field_dict["sequence"] = sequence
+        if start_at is not UNSET:
+            field_dict["start_at"] = start_at
         if superseded is not UNSET:
             field_dict["superseded"] = superseded
 
@@ -228,6 +236,13 @@ class Trigger:
 
         sequence = d.pop("sequence", UNSET)
 
+        _start_at = d.pop("start_at", UNSET)
+        start_at: datetime.datetime | Unset
+        if isinstance(_start_at, Unset):
+            start_at = UNSET
+        else:
+            start_at = datetime.datetime.fromisoformat(_start_at)
+
         superseded = d.pop("superseded", UNSET)
 
         trigger = cls(
@@ -251,6 +266,7 @@ class Trigger:
             reference=reference,
             scope=scope,
             sequence=sequence,
+            start_at=start_at,
             superseded=superseded,
         )
 

@@ -28,6 +28,7 @@ class TriggerReceipt:
         invalid_profiles (TriggerReceiptInvalidProfiles | Unset): With `partial`: the first 20 problems of the inline
             profiles that were left out, by JSON pointer.
         sequence (int | Unset): The request's `sequence`.
+        start_at (datetime.datetime | Unset): The request's `start_at`, unless it had passed.
         superseded (bool | Unset): Present if a higher `sequence`, or a cancellation with the same, had arrived first.
             The trigger sends nothing.
     """
@@ -39,6 +40,7 @@ class TriggerReceipt:
     invalid_profiles: TriggerReceiptInvalidProfiles | Unset = UNSET
     sequence: int | Unset = UNSET
     superseded: bool | Unset = UNSET
+    start_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -56,6 +58,10 @@ class TriggerReceipt:
 
         sequence = self.sequence
 
+        start_at: str | Unset = UNSET
+        if not isinstance(self.start_at, Unset):
+            start_at = self.start_at.isoformat()
+
         superseded = self.superseded
 
         field_dict: dict[str, Any] = {}
@@ -72,6 +78,8 @@ class TriggerReceipt:
             field_dict["invalid_profiles"] = invalid_profiles
         if sequence is not UNSET:
             field_dict["sequence"] = sequence
+        if start_at is not UNSET:
+            field_dict["start_at"] = start_at
         if superseded is not UNSET:
             field_dict["superseded"] = superseded
 
@@ -99,6 +107,13 @@ class TriggerReceipt:
 
         sequence = d.pop("sequence", UNSET)
 
+        _start_at = d.pop("start_at", UNSET)
+        start_at: datetime.datetime | Unset
+        if isinstance(_start_at, Unset):
+            start_at = UNSET
+        else:
+            start_at = datetime.datetime.fromisoformat(_start_at)
+
         superseded = d.pop("superseded", UNSET)
 
         trigger_receipt = cls(
@@ -108,6 +123,7 @@ class TriggerReceipt:
             workflow=workflow,
             invalid_profiles=invalid_profiles,
             sequence=sequence,
+            start_at=start_at,
             superseded=superseded,
         )
 
