@@ -4,22 +4,21 @@ import { formatHash } from "../../shell/location";
 import { navigate, router } from "../../shell/router.svelte";
 import { confirmAction } from "../../ui/confirm.svelte";
 
-const MAX_LISTED_TEMPLATES = 100;
-
 /** For a screen that sends the template, and that the editor leads back to. */
 interface Origin {
   /** The suggested name. */
   name?: string;
-  query?: Record<string, string>;
+  description?: string;
+  query?: Record<string, string | undefined>;
   onnamed?: (name: string) => unknown;
 }
 
-export async function createTemplate({ name: value, query, onnamed }: Origin = {}): Promise<void> {
+export async function createTemplate({ name: value, description, query, onnamed }: Origin = {}): Promise<void> {
   // Without the list, a template can still start from the blank one.
-  const templates = await listTemplates(MAX_LISTED_TEMPLATES).catch(() => []);
+  const templates = await listTemplates(Infinity).catch(() => []);
   confirmAction({
     label: "New template",
-    description: "Callers send it by this name. If a template already has the name, it opens instead.",
+    description: description ?? "Callers send it by this name. If a template already has the name, it opens instead.",
     isLocal: true,
     fields: [
       {

@@ -4,13 +4,13 @@
   import { toApiError } from "../../api/errors";
   import type { Send } from "../../api/workflows";
   import { confirmPublish } from "../../editor/templates/actions";
+  import { createTemplate } from "../../editor/templates/create";
   import { TemplateDraft } from "../../editor/templates/draft.svelte";
   import { formatHash } from "../../shell/location";
-  import { navigate, router } from "../../shell/router.svelte";
+  import { router } from "../../shell/router.svelte";
   import Button from "../../ui/Button.svelte";
   import ChannelIcon from "../../ui/ChannelIcon.svelte";
   import { CHANNEL_GROUPS, factsOf, servicesOf } from "../../ui/channels";
-  import { confirmAction } from "../../ui/confirm.svelte";
   import Fieldset from "../../ui/Fieldset.svelte";
   import { toast } from "../../ui/toast.svelte";
   import { allSteps, followsBatch } from "../definition/tree";
@@ -48,15 +48,13 @@
     copy.set({ "send.channels": next.length ? next : undefined });
   }
 
-  function editorLink(...path: string[]): string {
-    const batch = followsBatch(copy.definition, copy.selected?.path ?? []) ? "1" : undefined;
-    return formatHash(router.owner, ["editor", ...path], {
-      workflow,
-      step: copy.selectedName,
-      channels: channels.join(),
-      batch,
-    });
-  }
+  const editorQuery = $derived({
+    workflow,
+    step: copy.selectedName,
+    channels: channels.join(),
+    batch: followsBatch(copy.definition, copy.selected?.path ?? []) ? "1" : undefined,
+  });
+  const editorLink = $derived(formatHash(router.owner, ["editor", send.template], editorQuery));
 
   const publish = (version: string) =>
     TemplateDraft.open(router.owner, send.template, {})
@@ -64,25 +62,13 @@
       .catch((error) => toast(toApiError(error).message, "danger"));
 
   const create = () =>
-    confirmAction({
-      label: "New template",
+    createTemplate({
+      name: `${workflow}_${copy.selectedName}`.replaceAll(".", "_"),
       description: "This step will send it. The workflow’s draft is kept while you write.",
-      isLocal: true,
-      fields: [
-        {
-          name: "name",
-          label: "Name",
-          value: `${workflow}_${copy.selectedName}`.replaceAll(".", "_"),
-          hint: "Lower-case letters, digits, _ and -.",
-          pattern: "[a-z][a-z0-9_\\-]{0,63}",
-        },
-        { name: "from", label: "Start from", options: [{ value: "", label: "A short message" }, ...names] },
-      ],
-      run(_, { name = "", from }) {
+      query: editorQuery,
+      onnamed(name) {
         if (names.includes(name)) throw new Error(`A template named ${name} already exists.`);
         field.onchange(name);
-        navigate(from ? editorLink(name, from) : editorLink(name));
-        return "";
       },
     });
 </script>
@@ -117,7 +103,7 @@
   />
   <div class="row">
     {#if draftVersion}<Button size="sm" onclick={() => publish(draftVersion)}>Publish template</Button>{/if}
-    {#if send.template}<Button size="sm" icon={Pencil} href={editorLink(send.template)}>Edit template</Button>{/if}
+    {#if send.template}<Button size="sm" icon={Pencil} href={editorLink}>Edit template</Button>{/if}
     <Button size="sm" icon={Plus} onclick={create}>New template</Button>
   </div>
 </div>
