@@ -1,6 +1,6 @@
 // The broadcasts API.
 import type { RenderedMessage } from "../ui/MessageView.svelte";
-import { get, request, type RequestOptions } from "./client";
+import { get, request, toQueryString, type RequestOptions } from "./client";
 
 export interface RowProblem {
   line: number;
@@ -209,7 +209,7 @@ export const selectRecipients = (id: string, recipients: AudienceRule, options: 
   });
 
 export function uploadAudience(id: string, file: File, fileOptions: FileOptions, options: RequestOptions) {
-  const query = new URLSearchParams(Object.entries(fileOptions).filter(([, value]) => value));
+  const query = toQueryString(fileOptions);
   // The server detects the format, which browsers only guess from the file's name.
   const body = file.slice(0, file.size, "application/octet-stream");
   return request<Upload>("PUT", `${pathOf(id)}/audience?${query}`, { ...options, body, timeoutMs: UPLOAD_TIMEOUT_MS });

@@ -68,10 +68,11 @@ export async function request<T = unknown>(method: string, path: string, options
   return (await send(method, path, options)).json().catch(() => null);
 }
 
-export function get<T>(path: string, query: Query = {}): Promise<T> {
-  const entries = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
-  return request("GET", entries.length ? `${path}?${new URLSearchParams(entries)}` : path);
-}
+export const toQueryString = (query: Query): string =>
+  new URLSearchParams(Object.entries(query).flatMap(([name, value]) => (value ? [[name, `${value}`]] : []))).toString();
+
+export const get = <T>(path: string, query: Query = {}, options?: RequestOptions): Promise<T> =>
+  request("GET", [path, toQueryString(query)].filter(Boolean).join("?"), options);
 
 /** The `run` function of an action that is one request. It fixes the path, whatever reloads while the dialog is open. */
 export const post = (path: string) => (options: RequestOptions) => request("POST", path, options);

@@ -1,6 +1,6 @@
 // The API of workflows, their triggers and their runs.
 import { browserTimeZone } from "../ui/time-zones";
-import { request, unlessMissing, type Page, type RequestOptions } from "./client";
+import { get, request, toQueryString, unlessMissing, type Page, type RequestOptions } from "./client";
 import type { ChannelPreview } from "./templates";
 
 /** The workflow name of topic notifications, which have no definition. */
@@ -223,17 +223,12 @@ const TRIGGERS_PER_PAGE = 10;
 const pathOf = (name: string) => `/v1/workflows/${encodeURIComponent(name)}`;
 
 /** Asks for the times in a run's sentences in the browser's time zone, like all other times on the screen. */
-function runQuery(cursor?: string): URLSearchParams {
-  const timeZone = browserTimeZone();
-  return new URLSearchParams({ ...(timeZone && { time_zone: timeZone }), ...(cursor && { cursor }) });
-}
+const runQuery = (cursor?: string) => toQueryString({ time_zone: browserTimeZone(), cursor });
 
 export const listWorkflows = () => request<Page<Workflow> & { drafts: DraftSummary[] }>("GET", "/v1/workflows");
 
 export const readWorkflow = (name: string, version?: string, options?: RequestOptions) =>
-  unlessMissing(
-    request<Workflow>("GET", pathOf(name) + (version ? `?${new URLSearchParams({ version })}` : ""), options),
-  );
+  unlessMissing(get<Workflow>(pathOf(name), { version }, options));
 
 export const deleteWorkflow = (name: string, options: RequestOptions) => request<null>("DELETE", pathOf(name), options);
 
@@ -273,8 +268,7 @@ export const readTrigger = (id: string) => unlessMissing(request<Trigger>("GET",
 
 /** Reads a page of a workflow's triggers, and the status of each. */
 export async function listTriggers(name: string, cursor?: string): Promise<Page<Trigger>> {
-  const query = new URLSearchParams({ limit: String(TRIGGERS_PER_PAGE), ...(cursor && { cursor }) });
-  const page = await request<Page<{ id: string }>>("GET", `${pathOf(name)}/triggers?${query}`);
+  const page = await get<Page<{ id: string }>>(`${pathOf(name)}/triggers`, { limit: TRIGGERS_PER_PAGE, cursor });
   const triggers = await Promise.all(page.data.map(({ id }) => readTrigger(id)));
   return { ...page, data: triggers.filter((trigger) => trigger !== undefined) };
 }
