@@ -117,6 +117,8 @@ export interface Publication {
   dry_run?: boolean;
 }
 
+export type PublicationFindings = { warnings: { message: string }[]; lint?: Finding[] };
+
 const pathOf = (name: string) => `/v1/templates/${encodeURIComponent(name)}`;
 
 export const listTemplates = (limit: number) => listUpTo<TemplateSummary>("/v1/templates", limit);
@@ -140,7 +142,7 @@ export const saveTemplate = (name: string, body: { files: Files; expected: strin
   request<{ version: string }>("PUT", pathOf(name), { ...options, body });
 
 export const publishTemplate = (name: string, body: Publication, options: RequestOptions) =>
-  request<{ warnings: { message: string }[] }>("POST", `${pathOf(name)}/publish`, { ...options, body });
+  request<PublicationFindings>("POST", `${pathOf(name)}/publish`, { ...options, body });
 
 export const unpublishTemplate = (name: string, options: RequestOptions) =>
   request<null>("DELETE", pathOf(name), options);

@@ -18,13 +18,12 @@ export async function confirmPublish(
   onpublished?: () => unknown,
 ): Promise<void> {
   const expected = draft.live?.live ?? null;
-  const [saved, risks] = await Promise.all([draft.read(version), draft.publishWarnings(version)]);
   confirmAction({
     label,
     description:
       `New messages in ${draft.owner} will use version ${shortVersion(version)} of ${draft.name}.` +
       (draft.live ? " Messages that are already waiting, such as scheduled ones, keep the old version." : ""),
-    warnings: warningsBeforePublishing(saved?.lint ?? [], risks),
+    warnings: warningsBeforePublishing(await draft.checkPublication(version)),
     isReasonOptional: true,
     async run(options) {
       await draft.publish({ version, expected }, options);

@@ -101,11 +101,9 @@ export class TemplateDraft {
     [this.files, this.#latest, this.conflict] = [files, theirs.version, undefined];
   }
 
-  /** Describes what publishing a version could break for callers. */
-  async publishWarnings(version: string): Promise<string[]> {
+  checkPublication(version: string): Promise<api.PublicationFindings> {
     const options = { owner: this.owner, why: "checked a version before publishing" };
-    const { warnings } = await api.publishTemplate(this.name, { version, expected: null, dry_run: true }, options);
-    return warnings.map(({ message }) => message);
+    return api.publishTemplate(this.name, { version, expected: null, dry_run: true }, options);
   }
 
   async publish(publication: api.Publication, options: RequestOptions): Promise<void> {

@@ -1,6 +1,6 @@
 // Collects a template's compile errors, render errors and lint findings in one list.
 import type { ApiError } from "../../api/client";
-import type { Finding, Preview } from "../../api/templates";
+import type { Finding, Preview, PublicationFindings } from "../../api/templates";
 
 const LEVELS = ["error", "warning", "info"];
 
@@ -27,15 +27,15 @@ function distinctBySeverity(findings: Finding[]): Finding[] {
   return [...distinct.values()].sort((one, other) => LEVELS.indexOf(one.level) - LEVELS.indexOf(other.level));
 }
 
-/** `risks` are the server's warnings about callers. It repeats a lint error among them, which is shown once. */
-export function warningsBeforePublishing(lint: Finding[], risks: string[]): { text: string; isError?: boolean }[] {
+/** The server repeats a lint error among its warnings about callers. It is shown once. */
+export function warningsBeforePublishing({ lint = [], warnings }: PublicationFindings) {
   const findings = distinctBySeverity(lint).filter(({ level }) => level !== "info");
-  const otherRisks = risks.filter((risk) => !findings.some(({ message }) => risk.endsWith(message)));
+  const otherRisks = warnings.filter((risk) => !findings.some(({ message }) => risk.message.endsWith(message)));
   return [
     ...findings.map(({ level, file, message }) => ({
       text: file ? `\`${file}\`: ${message}` : message,
       isError: level === "error",
     })),
-    ...otherRisks.map((risk) => ({ text: `it ${risk}.` })),
+    ...otherRisks.map(({ message }) => ({ text: `it ${message}.` })),
   ];
 }
