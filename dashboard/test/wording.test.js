@@ -177,3 +177,12 @@ test("the Slack preview shows an author's link as a link, and an escaped one as 
     { text: " a_b_c <!here> &lt;", styles: [] },
   ]);
 });
+
+test("a preview's class replaces the template's, or goes before its tables", async () => {
+  const { withClass } = await importSource("editor/wording/meta.ts");
+  const locale = 'locale = "en"\n';
+  const added = `${locale}class = "marketing"\n`;
+  assert.equal(withClass(locale.trim(), "marketing"), added);
+  assert.equal(withClass(`${locale}class = 'receipt' # old`, "marketing"), added);
+  assert.equal(withClass(`${locale}[headers]\nclass = "a"`, "marketing"), `${added}[headers]\nclass = "a"\n`);
+});

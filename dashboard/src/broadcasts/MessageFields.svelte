@@ -16,7 +16,8 @@
   import type { Draft } from "./draft.svelte";
   import PlainTextFields from "./PlainTextFields.svelte";
 
-  let { draft = $bindable(), templates }: { draft: Draft; templates: TemplateSummary[] } = $props();
+  type Props = { draft: Draft; templates: TemplateSummary[]; className: string };
+  let { draft = $bindable(), templates, className }: Props = $props();
 
   const CHANNELS = groupsWhere(({ parts }) => parts.length);
 
@@ -27,7 +28,7 @@
   const unwritten = $derived(
     channels.filter((channel) => !draft.form.plain && template && !template.channels.map(groupOf).includes(channel)),
   );
-  const editorQuery = $derived({ broadcast: draft.id ?? "new", channels: channels.join() });
+  const editorQuery = $derived({ broadcast: draft.id ?? "new", class: className, channels: channels.join() });
 
   function setChannel(channel: string, isChosen: boolean) {
     draft.form.channels = CHANNELS.filter((other) => (other === channel ? isChosen : channels.includes(other)));

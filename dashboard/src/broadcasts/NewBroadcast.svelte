@@ -110,7 +110,7 @@
             maxlength={255}
             bind:value={draft.form.name}
           />
-          <MessageFields bind:draft {templates} />
+          <MessageFields bind:draft {templates} className={category?.class ?? draft.form.class} />
         </Card>
         <Card title="Delivery">
           {#if categories.length || draft.form.category}

@@ -25,6 +25,7 @@
   import { Previewer } from "../preview/previewer.svelte";
   import PreviewPane from "../preview/PreviewPane.svelte";
   import { channelsOf } from "../wording/channels";
+  import { withClass } from "../wording/meta";
   import WordingPane from "../wording/WordingPane.svelte";
   import { confirmPublish, confirmTest } from "./actions";
   import Conflict from "./Conflict.svelte";
@@ -41,7 +42,7 @@
   const NOT_COMPILED = "The template was not saved, because it does not compile.";
   const MAX_LISTED_BRANDS = 500;
   const previewer = new Previewer(router.owner);
-  const { workflow, step, broadcast } = router.query;
+  const { workflow, step, broadcast, class: sendingClass } = router.query;
   const back = workflow
     ? { label: `Back to ${workflow}`, href: formatHash(router.owner, ["edit-workflow", workflow], { step }) }
     : broadcast
@@ -66,7 +67,11 @@
   const canSave = $derived(can("edit") && !isBusy && !draft.conflict);
   const isUnsaved = $derived(draft.isDirty || (!draft.live && !draft.history.data.length));
 
-  $effect(() => (can("edit") ? previewer.schedule(draft.name, previewRequest) : undefined));
+  $effect(() => {
+    // The class of the step or broadcast decides whether the email has an unsubscribe link.
+    const meta = sendingClass && { "meta.toml": withClass(draft.files["meta.toml"] ?? "", sendingClass) };
+    if (can("edit")) return previewer.schedule(draft.name, { ...previewRequest, files: { ...draft.files, ...meta } });
+  });
   $effect(() => {
     if (!locales.includes(locale)) locale = locales[0] ?? locale;
   });

@@ -23,6 +23,10 @@ export const withoutListed = (meta: string, isRemoved: (channel: string) => bool
     list.replace(COMMENT_OR_ITEM, (item, name?: string) => (name && isRemoved(name) ? "" : item)).replace(/, *$/, ""),
   );
 
+/** A new key goes before the first table, so that the lines of the other keys keep their numbers. */
+export const withClass = (meta: string, name: string): string =>
+  `${meta}\n`.replace(/^[ \t]*class\s*=.*\n|^(?=[ \t]*\[)|(?![^])/m, () => `class = ${JSON.stringify(name)}\n`);
+
 export function metaSlots(meta: string): Slot[] {
   const match = DESCRIPTION.exec(meta);
   if (!match) return [];

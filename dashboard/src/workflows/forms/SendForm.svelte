@@ -48,9 +48,12 @@
     copy.set({ "send.channels": next.length ? next : undefined });
   }
 
+  const classOf = (source: Pick<Send, "class" | "category">) =>
+    source.class ?? catalog.lists.value?.categories.find(({ name }) => name === source.category)?.class;
   const editorQuery = $derived({
     workflow,
     step: copy.selectedName,
+    class: classOf(send) ?? classOf(copy.definition),
     channels: channels.join(),
     batch: followsBatch(copy.definition, copy.selected?.path ?? []) ? "1" : undefined,
   });
