@@ -161,6 +161,7 @@ export interface Trigger {
   workflow: string;
   version: string;
   created_at: string;
+  start_at?: string;
   state: string;
   requested_by: string;
   topics: string[];

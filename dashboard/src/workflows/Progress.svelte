@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Trigger } from "../api/workflows";
   import { formatNumber, humanize } from "../ui/format";
+  import Time from "../ui/Time.svelte";
   import type { Tone } from "../ui/types";
   import { toneOf } from "./labels";
 
@@ -18,5 +19,8 @@
 <p class="legend">
   {#each runs as [state, count] (state)}
     <span data-tone={toneOf(state)}>{formatNumber(count)} {humanize(state)}</span>
-  {:else}No runs{trigger.state === "fanning_out" ? " yet" : ""}{/each}
+  {:else}
+    {#if trigger.state === "scheduled"}<span>Starts <Time at={trigger.start_at} exact /></span>
+    {:else}No runs{trigger.state === "fanning_out" ? " yet" : ""}{/if}
+  {/each}
 </p>

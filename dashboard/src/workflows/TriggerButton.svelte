@@ -25,12 +25,13 @@
   const splitList = (text?: string) => text?.split(/[\s,]+/).filter(Boolean);
   const ids = $derived(splitList(recipients) ?? []);
 
-  async function run(confirmation: Confirmation, { email, topics }: Record<string, string>) {
+  async function run(confirmation: Confirmation, { email, topics, start }: Record<string, string>) {
     if (!ids.length && !topics) throw new Error("Enter a recipient or a topic.");
     const people = ids.map((id) => (email ? { id, email } : id));
     const to = { recipients: people.length ? people : undefined, topics: splitList(topics) };
     const body = {
       to,
+      start_at: start && new Date(start).toISOString(),
       actor: optional.actor || undefined,
       cancel_key: optional.cancelKey || undefined,
       replace: (!!optional.cancelKey && optional.replace) || undefined,
@@ -69,6 +70,7 @@
     <Field label="Topics" name="topics" hint="Reaches all their subscribers." />
   </div>
   <UnknownRecipients {ids} />
+  <Field label="Start later" name="start" type="datetime-local" hint="In your time zone. Topics are read then." />
   <BrandField bind:value={brand} />
   <DataFields legend="Data" hint="Empty fields are left out." {required} bind:rows />
   <Disclosure label="Actor and cancel key">

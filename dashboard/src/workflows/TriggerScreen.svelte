@@ -25,6 +25,11 @@
   let revealedData = $state("");
   const showsUnreached = $derived(router.query.view === "unreached");
 
+  const timesOf = (trigger: Trigger) => ({
+    Triggered: trigger.created_at,
+    "Scheduled for": trigger.state !== "scheduled" && trigger.start_at,
+    Cancelled: trigger.cancelled_at,
+  });
   const factsOf = (trigger: Trigger) => ({
     Topics: trigger.topics.join(", "),
     Actor: trigger.actor && personLabel(trigger.actor, trigger.id),
@@ -63,8 +68,8 @@
             {#snippet actions()}<State of={trigger.state} />{/snippet}
             <div><Progress {trigger} /></div>
             <dl class="facts">
-              <dt>Left out</dt>
-              <dd>{describeSkipped(trigger).join(", ") || "Nobody"}</dd>
+              {#if trigger.state !== "scheduled"}<dt>Left out</dt>
+                <dd>{describeSkipped(trigger).join(", ") || "Nobody"}</dd>{/if}
               {#if empty_topics.length}<dt>Empty topics</dt>
                 <dd>{empty_topics.join(", ")}</dd>{/if}
               {#if invalid_recipients.length}<dt>Invalid ids</dt>
@@ -96,10 +101,10 @@
           <dl class="facts">
             <dt>Workflow</dt>
             <dd><a href={workflowLink(trigger.workflow)}>{workflowTitle(trigger.workflow)}</a></dd>
-            <dt>Triggered</dt>
-            <dd><Time at={trigger.created_at} exact /></dd>
-            {#if trigger.cancelled_at}<dt>Cancelled</dt>
-              <dd><Time at={trigger.cancelled_at} exact /></dd>{/if}
+            {#each Object.entries(timesOf(trigger)) as [label, at] (label)}
+              {#if at}<dt>{label}</dt>
+                <dd><Time {at} exact /></dd>{/if}
+            {/each}
             {#if trigger.requested_by}<dt>By</dt>
               <dd><ActorName id={trigger.requested_by} /></dd>{/if}
             {#each Object.entries(factsOf(trigger)) as [label, value] (label)}

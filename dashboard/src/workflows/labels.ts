@@ -20,6 +20,7 @@ const TONES: Record<string, Tone> = {
   batched: "info",
   fanning_out: "info",
   running: "info",
+  scheduled: "info",
   waiting: "info",
   fetch_failed: "warning",
   no_address: "warning",

@@ -77,11 +77,12 @@
     <Disclosure label="Trigger, with {plural(form.data.length, 'data field')}">
       <DataFields legend="Data" bind:rows={form.data} />
       <Field
-        label="Starts at"
+        label="Triggered at"
         type="datetime-local"
-        hint="In your time zone. Empty means the present."
+        hint="In your time zone. Empty means now."
         bind:value={form.start}
       />
+      <Field label="Start later" type="datetime-local" hint="The runs wait until then." bind:value={form.startAt} />
       <Field label="Actor’s name" placeholder="Nobody" bind:value={form.actor} />
       <BrandField bind:value={form.brand} />
       <SequenceField bind:value={form.sequence} />

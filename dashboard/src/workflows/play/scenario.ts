@@ -31,6 +31,8 @@ export interface Person {
 export interface PlayForm {
   /** In the browser's time zone. Empty means now. */
   start: string;
+  /** The triggers' `start_at`, likewise. */
+  startAt?: string;
   actor: string;
   brand: string;
   sequence?: Sequence;
@@ -142,8 +144,9 @@ export function renameInForm({ people, answers }: PlayForm, from: string, to: st
 
 const toAttributes = (rows: Row[]) => Object.fromEntries(filled(rows).map(({ name, value }) => [name.trim(), value]));
 
-const triggerOf = ({ actor, brand, data }: PlayForm, to: object, changes: Row[] = []) => ({
+const triggerOf = ({ actor, brand, data, startAt }: PlayForm, to: object, changes: Row[] = []) => ({
   to,
+  start_at: startAt ? new Date(startAt).toJSON() : undefined,
   actor: actor ? { id: "actor", name: actor } : undefined,
   brand: brand || undefined,
   data: toData([...data, ...changes]),
