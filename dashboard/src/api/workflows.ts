@@ -259,7 +259,7 @@ export const playWorkflow = (name: string, body: object, options: RequestOptions
   action<Played>(`play?${runQuery()}`)(name, body, options);
 export const testWorkflow = action<{ id: string }>("test");
 export const triggerWorkflow = action<{ id: string }>("trigger");
-export const cancelRuns = action("cancel");
+export const cancelRuns = action<{ triggers: number }>("cancel");
 export const sendEvent = action<{ triggers: number }>("events");
 
 export const countByStep = async (name: string) =>

@@ -35,7 +35,6 @@
   const steps = new Resource(read, () => 3);
   const draft = new Resource(async () => name !== TOPIC_WORKFLOW && readDraft(name));
   const [workflow, counts] = $derived(steps.value ?? []);
-  const hasOpenRuns = $derived(counts?.some(({ waiting, failed }) => waiting + failed > 0));
   const showsEngagement = $derived(router.query.view === "engagement");
   const showsCall = $derived(router.query.view === "call");
 </script>
@@ -49,9 +48,7 @@
           {name}
           events={awaitedEvents(workflow.definition)}
         />{/if}
-      {#if hasOpenRuns}
-        <Button permission="operate" onclick={() => confirmAction(cancelRunsAction(name))}>Cancel runs</Button>
-      {/if}
+      {#if can("operate")}<Button onclick={() => confirmAction(cancelRunsAction(name))}>Cancel runs</Button>{/if}
       {#if workflow?.updated_at}<PromoteButton workflow={name} />{/if}
       <Button permission="edit" variant="primary" href={link("edit-workflow", name)}>Edit</Button>
     {/snippet}

@@ -1,12 +1,12 @@
 // Counts and cancels a workflow's unfinished runs.
 import { cancelMatching } from "../api/cancellations";
-import { countByStep } from "../api/workflows";
+import { cancelRuns, countByStep } from "../api/workflows";
 import type { Action, Confirmation } from "../ui/confirm.svelte";
 import { plural } from "../ui/format";
 
 export async function describeOpenRuns(workflow: string): Promise<string> {
   const count = (await countByStep(workflow)).reduce((total, { waiting, failed }) => total + waiting + failed, 0);
-  return count ? `${plural(count, "run has", "runs have")} not finished.` : "Every run has finished.";
+  return count ? `${plural(count, "run has", "runs have")} not finished.` : "Every run that has started has finished.";
 }
 
 /** Also cancels the runs' unsent messages. Returns a report for the user. */
@@ -26,7 +26,8 @@ export async function cancelOpenRuns(
 export const cancelRunsAction = (workflow: string): Action => ({
   label: "Cancel runs",
   title: `Cancel runs of ${workflow}`,
-  description: "Ends the runs and cancels their unsent messages. This cannot be undone. New triggers still start.",
+  description:
+    "Cancels the runs, their unsent messages and the scheduled triggers, for good. New triggers still start.",
   danger: true,
   impact: () => describeOpenRuns(workflow),
   fields: [
@@ -37,8 +38,14 @@ export const cancelRunsAction = (workflow: string): Action => ({
       hint: "In your time zone. Empty means all runs.",
       optional: true,
     },
+    { name: "cancel_key", label: "Or only the triggers with this cancel key", optional: true },
   ],
-  run(confirmation, { since }, progress) {
+  async run(confirmation, { since, cancel_key }, progress) {
+    if (since && cancel_key) throw new Error("Enter a time or a cancel key, not both.");
+    if (cancel_key) {
+      const { triggers } = await cancelRuns(workflow, { cancel_key }, confirmation);
+      return `Cancelled ${plural(triggers, "trigger")}.`;
+    }
     const filter = { workflow, accepted_from: since ? new Date(since).toISOString() : undefined };
     return cancelOpenRuns(filter, confirmation, progress);
   },

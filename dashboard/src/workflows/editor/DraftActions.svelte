@@ -95,7 +95,7 @@
       description: `New triggers of ${name} in ${owner} will be refused, unless the server’s folder has it. Runs that have started go on unless they are cancelled.${draft.stored ? " Its draft is deleted too." : ""}`,
       impact: () => describeOpenRuns(name),
       fields: can("operate")
-        ? [{ name: "cancels", label: "Also cancel its runs and their unsent messages", type: "checkbox" }]
+        ? [{ name: "cancels", label: "Also cancel its runs, unsent messages and scheduled triggers", type: "checkbox" }]
         : [],
       async run(options, { cancels }, progress) {
         // Deleted first, so that no new trigger starts after the cancellation.
