@@ -37,6 +37,7 @@ export interface Destination {
   channel: string;
   /** URLs and email addresses are masked. */
   address: string;
+  gone?: boolean;
 }
 
 export interface Addresses {

@@ -13,10 +13,13 @@
   columns={["Destination", "Channel", "Address", "Brand"]}
   empty="No chat or webhook destinations"
 >
-  {#snippet row({ id, channel, address, brand })}
+  {#snippet row({ id, channel, address, brand, gone })}
     <td>{id}</td>
     <td><ChannelIcon {channel} labelled /></td>
-    <td><code>{address}</code></td>
+    <td>
+      <code>{address}</code>
+      {#if gone}<small class="danger">The webhook was deleted. Nothing is sent until its URL is replaced.</small>{/if}
+    </td>
     <td class={{ muted: !brand }}>
       {#if brand}<a href={link("brands", brand)}>{brand}</a>{:else}All brands{/if}
     </td>
