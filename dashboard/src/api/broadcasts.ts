@@ -141,6 +141,8 @@ export interface DryRun extends Record<(typeof PREVIEW_COUNTS)[number], number> 
   missing_variables?: string[];
   missing_unsubscribe?: boolean;
   unreachable_links?: boolean;
+  ids_are_recipients?: boolean;
+  sms_segments?: number;
   gap_rows?: RowProblem[];
   /** How long the checked rows take to send, if a rate applies. */
   duration_ms?: number;
@@ -158,6 +160,8 @@ export const RESULT_COUNTS = ["sent", "waiting", "missed", "unknown", "not_wante
 export interface BroadcastResults extends Record<(typeof RESULT_COUNTS)[number], number> {
   group: string;
   category?: string;
+  /** The whole broadcast, if the other counts are only a part of it. */
+  totals?: { sent: number };
   next_cursor?: string;
 }
 

@@ -1,10 +1,10 @@
 // Requests to the server, as the signed-in user and for the selected tenant and environment.
 import { router } from "../shell/router.svelte";
 import { session } from "../shell/session.svelte";
-import { showWarnings } from "../ui/toast.svelte";
+import { showWarning } from "../ui/toast.svelte";
 import { errorFromResponse } from "./errors";
 import type { Page } from "./paging";
-import { warningMessages } from "./warnings";
+import { warningsOf } from "./warnings";
 
 export { toApiError, unlessMissing, type ApiError, type FieldError } from "./errors";
 export type { Page } from "./paging";
@@ -25,6 +25,8 @@ export interface RequestOptions {
   timeoutMs?: number;
   /** Shared by a `GET` and the `PUT` after it, which then fails if anyone has changed the resource in between. */
   revision?: Revision;
+  /** Defaults to a toast. */
+  onwarning?: (message: string, code: string) => unknown;
 }
 
 export interface Revision {
@@ -59,7 +61,7 @@ export async function send(method: string, path: string, options: RequestOptions
   if (revision) revision.etag = response.status === 404 ? null : (response.headers.get("etag") ?? undefined);
   if (response.status === 401) session.user = null;
   if (!response.ok) throw errorFromResponse(response.status, await response.json().catch(() => null));
-  showWarnings(warningMessages(response.headers));
+  for (const { code, message } of warningsOf(response.headers)) (options.onwarning ?? showWarning)(message, code);
   return response;
 }
 

@@ -11,6 +11,7 @@
   import ErrorState from "../ui/ErrorState.svelte";
   import { formatDuration, formatNumber, plural } from "../ui/format";
   import Progress from "../ui/Progress.svelte";
+  import Sentence from "../ui/Sentence.svelte";
   import Skeleton from "../ui/Skeleton.svelte";
   import Stat from "../ui/Stat.svelte";
   import { startBroadcast } from "./actions";
@@ -28,6 +29,7 @@
   let { broadcast, notes, onback }: { broadcast: Broadcast; notes?: AudienceNotes; onback: () => void } = $props();
 
   const COUNTS = [
+    ["sms_segments", "SMS segments"],
     ["quiet", "Will wait for quiet hours"],
     ["capped", "Over a frequency cap"],
     ["scheduled", "Scheduled for later"],
@@ -62,6 +64,7 @@
   const doubts = $derived(
     [
       result?.unreachable_links && "nobody can unsubscribe",
+      result?.ids_are_recipients && "these people’s preferences may not apply",
       notes?.damage && "the file looks damaged",
       notes?.warnings?.some(({ option }) => option) && "some rows are hidden or repeated",
       isUndecided && "some consent values are not understood",
@@ -73,6 +76,7 @@
 
 {#if notes}<UploadWarnings {notes} />{/if}
 {#if result}<DryRunWarnings {result} {durationMs} />{/if}
+{#each Object.values(dryRun.warnings) as text (text)}<Callout tone="warning"><Sentence {text} /></Callout>{/each}
 {#if isUndecided}
   <Callout tone="warning" title="Some consent values are not understood">
     To decide about their rows, go back and upload the file again.
@@ -106,7 +110,7 @@
         <dl class="facts">
           {#each COUNTS.filter(([count]) => result[count]) as [count, label] (count)}
             <dt>{label}</dt>
-            <dd>{formatNumber(result[count])}</dd>
+            <dd>{formatNumber(result[count] ?? 0)}</dd>
           {/each}
           {#if broadcast.bad_rows}
             <dt>Skipped in the file</dt>

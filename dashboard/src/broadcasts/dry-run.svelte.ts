@@ -14,7 +14,7 @@ function add(total: DryRun | undefined, page: DryRun): DryRun {
   };
   sum.missing_variables = [...new Set([total, page].flatMap((part) => part.missing_variables ?? []))];
   sum.gap_rows = [total, page].flatMap((part) => part.gap_rows ?? []).slice(0, MAX_PROBLEMS);
-  sum.duration_ms = (total.duration_ms ?? 0) + (page.duration_ms ?? 0);
+  for (const name of ["duration_ms", "sms_segments"] as const) sum[name] = (total[name] ?? 0) + (page[name] ?? 0);
   if (total.connection_limit && page.connection_limit) {
     const duration_ms = total.connection_limit.duration_ms + page.connection_limit.duration_ms;
     sum.connection_limit = { ...page.connection_limit, duration_ms };
@@ -26,6 +26,8 @@ function add(total: DryRun | undefined, page: DryRun): DryRun {
 export class DryRunner {
   /** The sum of the pages so far. It has a `next_cursor` while rows are unchecked. */
   result = $state.raw<DryRun>();
+  /** The server's first warning with each code. */
+  warnings = $state<Record<string, string>>({});
   error = $state("");
   isRunning = $state(false);
   #isStopped = false;
@@ -59,9 +61,10 @@ export class DryRunner {
   /** Continues to the last page, unless it is stopped. */
   async run(): Promise<void> {
     [this.isRunning, this.error, this.#isStopped] = [true, "", false];
+    const onwarning = (message: string, code: string) => (this.warnings[code] ??= message);
     try {
       while (!this.#isStopped) {
-        const page = await previewBroadcast(this.#id, this.result?.next_cursor, { owner: this.#owner });
+        const page = await previewBroadcast(this.#id, this.result?.next_cursor, { owner: this.#owner, onwarning });
         this.result = add(this.result, this.#withoutRepeats(page));
         if (!this.result.next_cursor) break;
       }

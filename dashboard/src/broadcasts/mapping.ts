@@ -5,7 +5,7 @@ export const FIELDS = [
   { value: "email", label: "Email address" },
   { value: "phone", label: "Phone number" },
   { value: "recipient", label: "Stored recipient ID" },
-  { value: "id", label: "Row ID" },
+  { value: "id", label: "Row ID (not a recipient)" },
   { value: "locale", label: "Language" },
   { value: "time_zone", label: "Time zone" },
   { value: "webhook", label: "Webhook URL" },

@@ -18,8 +18,8 @@ export function toast(message: string, tone: Toast["tone"] = "success", link?: T
 }
 
 /** Adds to those that are shown, because one action can make several requests. */
-export function showWarnings(messages: string[]): void {
-  if (messages.length) warnings = [...warnings, ...messages.filter((message) => !warnings.includes(message))];
+export function showWarning(message: string): void {
+  if (!warnings.includes(message)) warnings = [...warnings, message];
 }
 
 /** Keeps the warnings, which must outlast a timeout and an action that opens another screen. */
