@@ -20,6 +20,8 @@
 
   const id = $derived(broadcast.id);
   const results = $derived(counter.results.value);
+  const { accepted } = $derived(broadcast.progress);
+  const unsent = $derived(accepted - (results?.totals?.sent ?? accepted));
   const category = $derived(results?.category ?? broadcast.class);
   const figures = new Resource(
     () => readEngagement({ range: "90d", broadcast: id }),
@@ -42,7 +44,7 @@
       <!-- The rates are shares of this count. It outlasts the records, which an erasure or their expiry deletes. -->
       <Stat
         label="Sent"
-        value={formatNumber(counts?.sent || results.sent)}
+        value={formatNumber(counts?.sent || (results.totals ?? results).sent)}
         note={results.unknown ? `${formatNumber(results.unknown)} more may have arrived` : undefined}
       />
       {#each rates as rate (rate.label)}<Stat {...rate} />{/each}
@@ -57,6 +59,7 @@
     </div>
     {#if results.next_cursor}
       <p class="row muted">
+        {#if unsent > 0}Of all {plural(accepted, "message")}, {formatNumber(unsent)} were not sent, or not yet.{/if}
         Waiting and missed messages are counted among the latest {plural(countOf(results), "message")}.
         {#if counter.countsAll}{formatNumber(counter.countedSoFar)} counted so far…
         {:else}<Button size="sm" onclick={counter.countAll}>Count all</Button>{/if}
