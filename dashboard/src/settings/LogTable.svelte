@@ -5,6 +5,7 @@
   import Badge from "../ui/Badge.svelte";
   import { formatNumber } from "../ui/format";
   import PagedTable from "../ui/PagedTable.svelte";
+  import Sentence from "../ui/Sentence.svelte";
   import Time from "../ui/Time.svelte";
   import AuditAction from "./AuditAction.svelte";
 
@@ -62,7 +63,7 @@
     <td>
       {#if log === "audit"}<AuditAction entry={what} {status} />{:else}<code>{what}</code>{/if}
     </td>
-    <td>{why || "–"}</td>
+    <td><Sentence text={why || "–"} /></td>
     <td>
       {#if status}<Badge tone={status < 300 ? "success" : "warning"}>{status}</Badge>{:else}–{/if}
     </td>
