@@ -42,7 +42,7 @@
 </script>
 
 {#if type === "boolean"}
-  <fieldset class="stack" disabled={!!origin}>
+  <fieldset class="stack bare" disabled={!!origin}>
     <Checkbox {label} bind:checked={() => (text() || effective) === "true", (isOn) => setText(String(isOn))} />
     {#if error || hint}<small class={{ error }}>{error || hint}</small>{/if}
   </fieldset>
@@ -72,13 +72,5 @@
 <style>
   .stack {
     --gap: 6px;
-  }
-  fieldset {
-    margin: 0;
-    padding: 0;
-    border: 0;
-  }
-  .error {
-    color: var(--danger);
   }
 </style>

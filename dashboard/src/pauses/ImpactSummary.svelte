@@ -9,7 +9,7 @@
 
 <b>{qualifier}{plural(impact.total, "message")} not sent yet</b>
 {#if impact.broadcasts.length}
-  <dl>
+  <dl class="facts">
     <dt>Waiting in the queue</dt>
     <dd>{formatNumber(impact.held)}</dd>
     {#each impact.broadcasts as { id, name, unsent_rows } (id)}
@@ -24,13 +24,9 @@
     font-size: var(--text-lg);
   }
   dl {
-    display: grid;
     grid-template-columns: minmax(0, 1fr) auto;
     gap: 2px 16px;
     margin-top: 6px;
-  }
-  dt {
-    color: var(--muted);
   }
   dd {
     font-variant-numeric: tabular-nums;

@@ -18,7 +18,7 @@
     <td><ChannelIcon {channel} labelled /></td>
     <td>
       <code>{address}</code>
-      {#if gone}<small class="danger">The webhook was deleted. Nothing is sent until its URL is replaced.</small>{/if}
+      {#if gone}<small class="error">The webhook was deleted. Nothing is sent until its URL is replaced.</small>{/if}
     </td>
     <td class={{ muted: !brand }}>
       {#if brand}<a href={link("brands", brand)}>{brand}</a>{:else}All brands{/if}

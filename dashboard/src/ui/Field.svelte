@@ -37,7 +37,4 @@
     font-size: var(--text-sm);
     font-weight: 500;
   }
-  .error {
-    color: var(--danger);
-  }
 </style>

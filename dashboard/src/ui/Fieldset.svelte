@@ -14,7 +14,7 @@
   const id = $props.id();
 </script>
 
-<fieldset class="stack" aria-describedby={error || hint ? id : undefined} {disabled}>
+<fieldset class="stack bare" aria-describedby={error || hint ? id : undefined} {disabled}>
   <legend>{legend}</legend>
   {@render children()}
   {#if error || hint}<small {id} class={{ error }} aria-live="polite">{error || hint}</small>{/if}
@@ -23,16 +23,10 @@
 <style>
   fieldset {
     --gap: 8px;
-    margin: 0;
-    padding: 0;
-    border: 0;
   }
   legend {
     padding: 0 0 6px;
     font-size: var(--text-sm);
     font-weight: 600;
-  }
-  .error {
-    color: var(--danger);
   }
 </style>

@@ -94,7 +94,7 @@
 
 <div class="stack" style:--gap="8px">
   <div class="top">
-    <ul>
+    <ul class="row bare">
       {#each series as { label, color, summary }, index (index)}
         <li>
           {@render swatch(color, index)}<span class="truncate">{label}</span>{#if summary}<b>{summary}</b>{/if}
@@ -149,13 +149,9 @@
     gap: 8px;
   }
   ul {
-    display: flex;
     flex: 1;
-    flex-wrap: wrap;
     gap: 2px 16px;
-    min-width: 0;
-    margin: 5px 0 0;
-    padding: 0;
+    margin-top: 5px;
   }
   li,
   .tooltip p {
