@@ -1,6 +1,6 @@
 // The broadcasts API.
 import type { RenderedMessage } from "../ui/MessageView.svelte";
-import { get, request, toQueryString, type RequestOptions } from "./client";
+import { fileUpload, get, request, toQueryString, UPLOAD_TIMEOUT_MS, type RequestOptions } from "./client";
 
 export interface RowProblem {
   line: number;
@@ -186,8 +186,6 @@ export interface BroadcastSetup {
   recipients: AudienceRule | null;
 }
 
-const UPLOAD_TIMEOUT_MS = 3_600_000;
-
 const pathOf = (id: string) => `/v1/broadcasts/${encodeURIComponent(id)}`;
 
 export const listBroadcasts = async () => (await get<{ data: Broadcast[] }>("/v1/broadcasts")).data;
@@ -212,12 +210,8 @@ export const selectRecipients = (id: string, recipients: AudienceRule, options: 
     timeoutMs: UPLOAD_TIMEOUT_MS,
   });
 
-export function uploadAudience(id: string, file: File, fileOptions: FileOptions, options: RequestOptions) {
-  const query = toQueryString(fileOptions);
-  // The server detects the format, which browsers only guess from the file's name.
-  const body = file.slice(0, file.size, "application/octet-stream");
-  return request<Upload>("PUT", `${pathOf(id)}/audience?${query}`, { ...options, body, timeoutMs: UPLOAD_TIMEOUT_MS });
-}
+export const uploadAudience = (id: string, file: File, query: FileOptions, options: RequestOptions) =>
+  request<Upload>("PUT", `${pathOf(id)}/audience?${toQueryString(query)}`, { ...options, ...fileUpload(file) });
 
 export const previewBroadcast = (id: string, cursor: string | undefined, options: RequestOptions) =>
   request<DryRun>("POST", `${pathOf(id)}/preview`, { ...options, body: { cursor, ids: true } });

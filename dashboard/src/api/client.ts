@@ -10,6 +10,7 @@ export { toApiError, unlessMissing, type ApiError, type FieldError } from "./err
 export type { Page } from "./paging";
 
 const TIMEOUT_MS = 20_000;
+export const UPLOAD_TIMEOUT_MS = 3_600_000;
 
 export interface RequestOptions {
   /** `tenant/environment`. Defaults to the selected one. */
@@ -75,6 +76,12 @@ export const toQueryString = (query: Query): string =>
 
 export const get = <T>(path: string, query: Query = {}, options?: RequestOptions): Promise<T> =>
   request("GET", [path, toQueryString(query)].filter(Boolean).join("?"), options);
+
+/** The server detects the format, which browsers only guess from the file's name. */
+export const fileUpload = (file: File): RequestOptions => ({
+  body: file.slice(0, file.size, "application/octet-stream"),
+  timeoutMs: UPLOAD_TIMEOUT_MS,
+});
 
 /** The `run` function of an action that is one request. It fixes the path, whatever reloads while the dialog is open. */
 export const post = (path: string) => (options: RequestOptions) => request("POST", path, options);

@@ -1,6 +1,6 @@
 // Imports of recipients from a file.
 import type { ConsentValue, RowProblem } from "./broadcasts";
-import { request, send, type RequestOptions } from "./client";
+import { fileUpload, request, send, toQueryString, type RequestOptions } from "./client";
 
 export interface FileCheck {
   rows: number;
@@ -35,19 +35,9 @@ export interface ImportProgress {
 }
 
 export const MAX_FILE_BYTES = 16 << 20;
-const TIMEOUT_MS = 3_600_000;
-
-const queryOf = (options: Record<string, string>): string =>
-  new URLSearchParams(Object.entries(options).filter(([, value]) => value)).toString();
-
-/** The server detects the format, which browsers only guess from the file's name. */
-const upload = (file: File): RequestOptions => ({
-  body: file.slice(0, file.size, "application/octet-stream"),
-  timeoutMs: TIMEOUT_MS,
-});
 
 export const checkFile = (file: File, options: Record<string, string>): Promise<FileCheck> =>
-  request("POST", `/admin/api/import/check?${queryOf(options)}`, upload(file));
+  request("POST", `/admin/api/import/check?${toQueryString(options)}`, fileUpload(file));
 
 export async function importFile(
   file: File,
@@ -55,7 +45,10 @@ export async function importFile(
   confirmation: RequestOptions,
   onprogress: (progress: ImportProgress) => void,
 ): Promise<ImportResult> {
-  const response = await send("POST", `/admin/api/import?${queryOf(options)}`, { ...confirmation, ...upload(file) });
+  const response = await send("POST", `/admin/api/import?${toQueryString(options)}`, {
+    ...confirmation,
+    ...fileUpload(file),
+  });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (;;) {
