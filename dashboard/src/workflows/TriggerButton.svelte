@@ -10,7 +10,7 @@
   import Field from "../ui/Field.svelte";
   import BrandField from "./data/BrandField.svelte";
   import DataFields from "./data/DataFields.svelte";
-  import { missingFields, summarizeMissing } from "./data/missing";
+  import { summarizeMissing } from "./data/missing";
   import { toData, type Row } from "./data/rows";
   import { readTemplates, sampleRows, templateNames } from "./data/samples";
   import UnknownRecipients from "./UnknownRecipients.svelte";
@@ -40,8 +40,7 @@
       partial: true,
     };
     const { id } = await triggerWorkflow(workflow.name, body, confirmation).catch((error) => {
-      required = missingFields(error);
-      throw summarizeMissing(error);
+      throw summarizeMissing(error, (fields) => (required = fields));
     });
     navigate(link("trigger", id));
     return "";

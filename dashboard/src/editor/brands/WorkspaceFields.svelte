@@ -38,7 +38,7 @@
   }
 </script>
 
-<fieldset class="stack" disabled={!can("edit")}>
+<fieldset class="stack bare" disabled={!can("edit")}>
   <div>
     <Checkbox label="This brand is a workspace" bind:checked={draft.isWorkspace} />
     <small>Its messages have their own preferences and unsubscribes. Earlier opt-outs still apply.</small>
@@ -100,8 +100,6 @@
 
 <style>
   fieldset {
-    margin: 12px 0 0;
-    padding: 0;
-    border: 0;
+    margin-top: 12px;
   }
 </style>

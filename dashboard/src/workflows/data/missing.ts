@@ -7,14 +7,11 @@ function missingField({ pointer, missing_variable }: FieldError): string | undef
   return /^\/data\/(.+)/.exec(pointer)?.[1]?.replaceAll("/", ".");
 }
 
-export const missingFields = (error: unknown): string[] => [
-  ...new Set(toApiError(error).errors?.flatMap((cause) => missingField(cause) ?? [])),
-];
-
 /** Names each missing field once, instead of each place that reads it. */
-export function summarizeMissing(error: unknown): Error {
+export function summarizeMissing(error: unknown, onmissing?: (fields: string[]) => unknown): Error {
   const refusal = toApiError(error);
-  const fields = missingFields(refusal);
+  const fields = [...new Set(refusal.errors?.flatMap((cause) => missingField(cause) ?? []))];
+  onmissing?.(fields);
   if (!fields.length) return refusal;
   const errors = refusal.errors?.filter((other) => !missingField(other));
   const rest = errors?.length ? ` ${errorFromResponse(422, { errors }).message}` : "";

@@ -13,7 +13,7 @@
   import { cancelOpenRuns, describeOpenRuns } from "../cancel-runs";
   import BrandField from "../data/BrandField.svelte";
   import DataFields from "../data/DataFields.svelte";
-  import { missingFields, summarizeMissing } from "../data/missing";
+  import { summarizeMissing } from "../data/missing";
   import { toData } from "../data/rows";
   import { playFormOf } from "../play/forms.svelte";
   import { suggestData } from "../play/scenario";
@@ -64,8 +64,7 @@
       async run(options, { to }) {
         const body = { definition: copy.definition, data: toData(form.data), brand: form.brand || undefined, to };
         const { id } = await testWorkflow(name, body, options).catch((error) => {
-          required = missingFields(error);
-          throw summarizeMissing(error);
+          throw summarizeMissing(error, (fields) => (required = fields));
         });
         navigate(link("trigger", id));
         return "The test has started.";
