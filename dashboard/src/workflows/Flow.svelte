@@ -26,7 +26,7 @@
 </script>
 
 {#snippet sequence(steps: StepDefinition[], parent: Path, end: string)}
-  <ol>
+  <ol class="bare">
     {#each steps as step, index (step.name)}
       {const path = $derived([...parent, "steps", index])}
       <li aria-label={step.name}>

@@ -64,7 +64,7 @@
           <small>{live?.definition.description}</small>
         </td>
         <td>
-          <ol class="step-chain">
+          <ol class="step-chain bare">
             {#each live?.definition.steps ?? [] as step (step.name)}<li>
                 <StepIcon kind={kindOf(step)} />{step.name}
               </li>{:else}<li class="muted">Not published yet</li>{/each}
