@@ -23,7 +23,7 @@
   let { range }: { range: string } = $props();
 
   const POLL_SECONDS = 30;
-  /** Urgent issues are shown even if there are more. */
+  /** Urgent issues and pauses are shown even if there are more. */
   const FIRST_ISSUES = 2;
 
   let showsAll = $state(false);
@@ -38,7 +38,9 @@
     ...healthIssues(live.snapshot, can("administer")),
     ...(failedRuns.value?.data.length ? [FAILED_RUNS] : []),
   ]);
-  const shown = $derived(issues.filter(({ tone }, index) => showsAll || tone === "danger" || index < FIRST_ISSUES));
+  const shown = $derived(
+    issues.filter(({ tone, to }, index) => showsAll || tone === "danger" || to[0] === "pauses" || index < FIRST_ISSUES),
+  );
 </script>
 
 {#if issues.length || missed.value?.data.length}
