@@ -23,8 +23,9 @@
   let { range }: { range: string } = $props();
 
   const POLL_SECONDS = 30;
-  /** Urgent issues and pauses are shown even if there are more. */
+  /** Urgent issues, and those about unsent work, are shown even if there are more. */
   const FIRST_ISSUES = 2;
+  const UNSENT_WORK = ["pauses", "dead-letters", "failed-runs"];
 
   let showsAll = $state(false);
   const failedRuns = new Resource(listFailedRuns, () => POLL_SECONDS);
@@ -39,7 +40,10 @@
     ...(failedRuns.value?.data.length ? [FAILED_RUNS] : []),
   ]);
   const shown = $derived(
-    issues.filter(({ tone, to }, index) => showsAll || tone === "danger" || to[0] === "pauses" || index < FIRST_ISSUES),
+    issues.filter(
+      ({ tone, to }, index) =>
+        showsAll || tone === "danger" || UNSENT_WORK.includes(to[0] ?? "") || index < FIRST_ISSUES,
+    ),
   );
 </script>
 
