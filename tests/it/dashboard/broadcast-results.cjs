@@ -62,7 +62,56 @@ async function countsResults(stage) {
   assert(rows.length === 1 && rows[0].includes("Expired"), rows.join("\n"));
 }
 
+// Only a broadcast of more than 10,000 messages is counted in part, so the test enlarges the responses.
+async function givesTheTotalsOfALargeBroadcast(stage) {
+  const { page, open, click, sees } = stage;
+  const patch = (path, change) =>
+    page.route(path, async (route) => {
+      const json = await (await route.fetch()).json();
+      change(json);
+      await route.fulfill({ json });
+    });
+  await patch(/\/v1\/broadcasts\/\w+$/, ({ progress }) => (progress.accepted = 12_000));
+  await patch(/\/results$/, (json) => Object.assign(json, { sent: 9999, totals: { sent: 11_500 }, next_cursor: "x" }));
+  await patch(/\/v1\/engagement\?/, ({ totals }) => (totals.sent = 0));
+  await open("broadcasts");
+  await click("Opening");
+  await page.locator(".stat", { hasText: "Sent 11,500" }).waitFor();
+  await sees("Of all 12,000 messages, 500 were not sent, or not yet.");
+  await checkScreen(stage, "broadcast-large");
+  await page.unrouteAll({ behavior: "wait" });
+}
+
+async function warnsOfCostlyTextsAndUserIds(stage) {
+  const { page, api, sees, click, open } = stage;
+  await api("PUT", "/v1/recipients/u-1", { name: "Una" });
+  await stage.publishEmail("notice", {
+    "meta.toml": 'description = "A text."\nchannels = ["sms"]\nlocale = "en"\n',
+    "sms.txt": `It’s ${"very ".repeat(15)}near.`,
+  });
+  await open("new-broadcast");
+  await page.getByLabel("Name", { exact: true }).fill("Notice");
+  await page.getByLabel("SMS", { exact: true }).check();
+  await page.getByLabel("Template", { exact: true }).selectOption("notice");
+  await click("Continue");
+  const buffer = Buffer.from("id,phone\nu-1,+12025550111\nu-2,+12025550112");
+  await page.getByLabel("Audience file").setInputFiles({ name: "people.csv", mimeType: "text/csv", buffer });
+  await sees("2 rows read");
+  await click("Continue");
+  await sees("holds the ids of stored recipients");
+  await sees(/For some rows, .*Replace it/);
+  assert.match(await page.getByRole("region", { name: "Dry run" }).innerText(), /SMS segments\s+4/);
+  assert.equal(await page.getByRole("button", { name: "Dismiss the warnings" }).count(), 0);
+  const start = page.getByRole("button", { name: "Start broadcast" });
+  assert(await start.isDisabled());
+  await checkScreen(stage, "broadcast-review-sms");
+  await page.getByLabel("these people’s preferences may not apply").check();
+  assert(await start.isEnabled());
+}
+
 require("./stage.cjs")(async (stage) => {
   await reviews(stage);
   await countsResults(stage);
+  await givesTheTotalsOfALargeBroadcast(stage);
+  await warnsOfCostlyTextsAndUserIds(stage);
 }, settings);

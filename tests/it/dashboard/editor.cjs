@@ -42,6 +42,8 @@ async function settings(listening, folder) {
   return `channels.email.providers = ["mail"]
     channels.sms.providers = ["outbox"]
     providers.mail = { kind = "smtp", url = "${smtp}", from = "shop@example.com" }
+    classes.marketing.track = ["clicks"]
+    http.public_url = "https://notify.shop.example"
     senders.acme = { tenants = ["default"], domain = "acme.example", sms = ["Acme"] }`;
 }
 
@@ -228,6 +230,51 @@ async function showsErrorsAtTheirLine(stage) {
   await confirm();
 }
 
+async function warnsBeforePublishing(stage) {
+  const { page, api, open } = stage;
+  const { button, dialog } = editorOn(page);
+  await api("PUT", "/v1/categories/offers", { class: "marketing", titles: { en: "Offers" } });
+  const body = `See [https://shop.example/sale](https://shop.example/sale).\n\n${"Read our story. ".repeat(8000)}`;
+  const files = {
+    "meta.toml": 'description = "A sale."\nchannels = ["email", "sms"]\nlocale = "en"\n',
+    "sample.json": "{}",
+    "subject.txt": "Our winter sale has started",
+    "body.md": body,
+    "sms.txt": `It’s ${"very ".repeat(15)}near.`,
+    "de/subject.txt": "Der Schlussverkauf hat begonnen",
+    "de/body.md": body,
+    "de/sms.txt": "Es geht los.",
+  };
+  await api("PUT", "/v1/templates/risky", { files });
+  await open("editor/risky");
+  await button("Publish").click();
+  for (const text of [/Warning: de\/body.md: .*same/, "Gmail hides", "a tracked link shows a URL", /sms.txt: .*replace ’/])
+    await dialog.getByText(text).first().waitFor();
+  await checkScreen(stage, "editor-publish-findings");
+  await dialog.getByRole("button", { name: "Cancel" }).click();
+}
+
+async function previewsInTheSendingClass(stage) {
+  const { page, api, open, click } = stage;
+  async function hasUnsubscribeLink() {
+    const email = page.frameLocator("iframe");
+    await email.getByText("Have a look.").last().waitFor();
+    return (await email.getByRole("link", { name: "Unsubscribe" }).count()) > 0;
+  }
+  await stage.publishEmail("tip", { "subject.txt": "A tip", "body.md": "Have a look." });
+  const steps = [
+    { name: "plain", send: { template: "tip" } },
+    { name: "offer", send: { template: "tip", category: "offers" } },
+  ];
+  await api("PUT", "/v1/workflows/tips", { class: "transactional", steps });
+  for (const step of ["plain", "offer"]) {
+    await open(`edit-workflow/tips?step=${step}`);
+    await click("Edit template");
+    assert.equal(await hasUnsubscribeLink(), step === "offer", step);
+    assert(await page.getByRole("button", { name: "Save draft" }).isDisabled());
+  }
+}
+
 async function rollsBack(stage) {
   const { page, url, open, sees } = stage;
   const { button, file, source, confirm } = editorOn(page);
@@ -243,7 +290,7 @@ async function rollsBack(stage) {
   await open("edit-workflow/parcels");
   await button("Play").click();
   // Play suggests the templates' data, and so is shown only once they have been read.
-  await page.getByRole("group", { name: "Data" }).waitFor();
+  await sees("Trigger, with 1 data field");
   await button("Edit").click();
   await button("notify").waitFor();
   assert.deepEqual(await page.locator(".notice").allInnerTexts(), []);
@@ -455,6 +502,8 @@ require("./stage.cjs")(async (stage) => {
     previewsAndTests,
     showsErrorsAtTheirLine,
     rollsBack,
+    warnsBeforePublishing,
+    previewsInTheSendingClass,
     twoEditorsConflict,
     createsTemplate,
     editsBrand,

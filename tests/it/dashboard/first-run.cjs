@@ -66,7 +66,7 @@ async function getsATestEmail({ field, submit, click, sees }) {
   await sees("Test message: Accepted by the provider");
   assert.match(await emailWithSubject(ADMIN, "Test from Belfry"), /^From: "?Shop"? <shop@example.com>/m);
   await click("Open the test");
-  await sees("Email to a…@example.com");
+  await sees(/^To a.*@example.com/);
 }
 
 async function savesABrandWithTheProvidersAddress({ page, open, click, confirm, sees }) {

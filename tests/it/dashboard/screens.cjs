@@ -86,7 +86,7 @@ require("./stage.cjs")(async (stage) => {
   await checkScreen(stage, "samples");
   await click("Send me a test");
   await page.locator("dialog[open]").getByRole("button", { name: "Send me a test" }).click();
-  await sees("a…@shop.test");
+  await sees("ada@shop.test");
   await signOut();
   await checkScreen(stage, "sign-in");
 });

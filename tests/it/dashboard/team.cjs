@@ -78,8 +78,10 @@ async function opensOnlyTheirOwnTest({ page, open, click, act, sees, twice, pict
   await sees(/Subject/);
   await picture("own-test");
   await open(`notification/${twice}`);
-  await sees("Email to b…@example.com");
-  assert(await page.getByRole("button", { name: "Show content" }).isDisabled());
+  await sees("To b…@example.com");
+  await click("More actions");
+  assert(await page.getByRole("menuitem", { name: "Show content" }).isDisabled());
+  await page.keyboard.press("Escape");
 
   await open("outbox");
   await sees("Your role can open only your own tests");
@@ -123,6 +125,8 @@ async function broadcasts(stage) {
   await click("Write a new message");
   await page.locator("dialog[open] [type=submit]").click();
   await sees("Unsaved changes");
+  // The preview has the broadcast's class, marketing.
+  await page.frameLocator("iframe").getByRole("link", { name: "Unsubscribe" }).waitFor();
   await act(/^Publish$/);
   await click("Back to the broadcast");
   await click("Continue");

@@ -1,6 +1,7 @@
 // The workflow screens: workflows, triggers, runs and failed runs. No delay or batch window ends during the test.
 const assert = require("node:assert/strict");
 const { checkScreen, downloadsOf, inBatches, switchToNewUser, watchForInjection } = require("./page-checks.cjs");
+const { editorGestures } = require("./workflow-gestures.cjs");
 const XSS_STRINGS = require("./xss-strings.cjs");
 
 // An email that only falls back to the outbox would count as missed.
@@ -218,6 +219,49 @@ async function cancelsRunsAndExplainsALateTrigger(stage) {
   await runsOf(stage, last, { cancelled: 2 });
 }
 
+async function schedulesAndCancelsTriggers(stage) {
+  const { page, api, open, click, confirm, sees } = stage;
+  const dialog = page.locator("dialog[open]");
+  const stateOf = async (id) => (await api("GET", `/v1/triggers/${id}`)).state;
+  await api("PUT", "/v1/workflows/lesson", { class: "transactional", steps: [ONBOARDING.steps.at(-1)] });
+  const localTime = new Date(Date.now() + 30 * 86_400_000).toISOString().slice(0, 16);
+  await open("workflows/lesson");
+  await click(/^Trigger$/);
+  await dialog.getByLabel("Topics").fill("doc-7");
+  await dialog.getByLabel("Start later").fill(localTime);
+  await checkScreen(stage, "trigger-dialog");
+  await confirm();
+  const progress = page.getByRole("region", { name: "Progress" });
+  await progress.getByText("Scheduled").waitFor();
+  const start_at = await page.evaluate((time) => new Date(time).toISOString(), localTime);
+  assert.equal(await progress.locator("time").getAttribute("datetime"), start_at);
+  await checkScreen(stage, "trigger-scheduled");
+  const first = page.url().match(/trg_\w+/)[0];
+
+  const second = await trigger(stage, "lesson", { to: { topics: ["doc-7"] }, start_at, cancel_key: "lesson-2" });
+  await open("workflows/lesson");
+  await page.getByRole("row", { name: /Scheduled Starts/ }).nth(1).waitFor();
+  await checkScreen(stage, "workflow-scheduled");
+  await click("Cancel runs");
+  await dialog.getByLabel("cancel key").fill("lesson-2");
+  await confirm();
+  await page.getByText("Cancelled 1 trigger.").waitFor();
+  assert.deepEqual([await stateOf(first), await stateOf(second)], ["scheduled", "cancelled"]);
+  await click("Cancel runs");
+  await confirm();
+  await open(`trigger/${first}`);
+  await progress.getByText("Cancelled").waitFor();
+  await sees("Scheduled for");
+
+  await open("edit-workflow/lesson");
+  const { press, messagesTo } = editorGestures(stage);
+  await press("Play");
+  await page.getByText(/^Trigger, with/).click();
+  await page.getByLabel("Triggered at").fill("2030-01-07T09:00");
+  await page.getByLabel("Start later").fill("2030-01-09T09:00");
+  assert.deepEqual(await messagesTo("Ann"), ["After 2 days: welcome"]);
+}
+
 async function showsTopicNotifications({ page, api, open, click, find, sees }) {
   const content = { subject: "Archived", text: "Bob archived it." };
   const { id } = await api("POST", "/v1/topics/doc-7/notifications", { class: "transactional", content });
@@ -342,7 +386,7 @@ async function viewerSeesNoNamesAndNoActions(stage, failedRun) {
   await sees(/onboarding, for \w+ Sample/);
   assert.deepEqual(await page.locator("main button:enabled").evaluateAll((all) => all.map((it) => it.ariaLabel)), ["Copy id"]);
   await find(failedRun.trigger);
-  await page.getByRole("cell", { name: /^\w+ Sample$/ }).waitFor();
+  await page.getByRole("cell", { name: /^\w+ Sample$/ }).first().waitFor();
   await sees("Trigger of onboarding");
   assert.equal(await page.locator("main button:enabled").count(), 0);
 }
@@ -356,6 +400,7 @@ require("./stage.cjs")(async (stage) => {
   await figuresAddUp(stage);
   const failedRun = await redrivesAndDiscards(stage);
   await cancelsRunsAndExplainsALateTrigger(stage);
+  await schedulesAndCancelsTriggers(stage);
   await showsTopicNotifications(stage);
   await reportsInvalidExpressions(stage);
   await overviewLeadsToThoseWhoWereMissed(stage);

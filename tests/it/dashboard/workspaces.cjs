@@ -225,15 +225,23 @@ async function changesPreferences(stage) {
   await api("PUT", "/v1/topics/issue-7", { title: MARKUP, brand: "acme" });
   await api("POST", "/v1/topics/issue-7/subscribers", { add: [ID] });
   await api("PUT", `/v1/recipients/${IN_PATH}/destinations/team`, { brand: "acme", slack: { channel: "C10000001" } });
+  // Only Discord can report a webhook as deleted, so the test adds one to the response.
+  await stage.page.route("**/admin/api/recipient", async (route) => {
+    const json = await (await route.fetch()).json();
+    json.destinations?.push({ id: "guild", channel: "chat", address: "https://discord.com/…", gone: true });
+    await route.fulfill({ json });
+  });
   await open("recipients");
   await enter("Search recipients", "berg");
   await click("Mia Berg");
   await rowOf(stage, /Unsubscribe: marketing .* acme/).waitFor();
   await click("Topics (1)");
   await rowOf(stage, `${MARKUP} issue-7 in acme`).waitFor();
-  await click("Destinations (1)");
+  await click("Destinations (2)");
   await rowOf(stage, "team Chat slack:C10000001 acme").waitFor();
+  await rowOf(stage, /^guild .*The webhook was deleted/).waitFor();
   await stage.picture("destinations");
+  await stage.page.unrouteAll({ behavior: "wait" });
   await click("Preferences");
   await rowOf(stage, /^Comments.* Email on .*Instant/).waitFor();
   await choose("Workspace", "Acme Inc");
