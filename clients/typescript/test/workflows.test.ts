@@ -53,6 +53,17 @@ test("the people whom a trigger has not reached are listed", async () => {
   assert.deepEqual(await collect(belfry.runs(id, { reached: true })), []);
 });
 
+test("a trigger with `start_at` is scheduled until it is cancelled", async () => {
+  const belfry = new Belfry({ url, apiKey: await newKey("later") });
+  unwrap(await belfry.api.PUT("/v1/workflows/{name}", { params, body: definition }));
+  const start_at = new Date(Date.now() + 3_600_000).toISOString();
+  const receipt = await belfry.trigger("activation", "lesson", { to: { topics: ["lesson-7"] }, start_at, cancel_key: "lesson-7" });
+  assert.equal(Date.parse(receipt.start_at ?? ""), Date.parse(start_at));
+  assert.equal((await belfry.readTrigger(receipt.id)).state, "scheduled");
+  await belfry.cancelWorkflow("activation", "lesson-7");
+  assert.equal((await belfry.readTrigger(receipt.id)).state, "cancelled");
+});
+
 test("a draft is played and published, and its figures are read", async () => {
   const { api } = new Belfry({ url, apiKey: await newKey("drafts"), timeoutMs: 60_000 });
   const { revision } = unwrap(await api.PUT("/v1/workflows/{name}/draft", { params, body: { definition, expected: null } }));
