@@ -1,1 +1,0 @@
-import{An as e,On as t,Qn as n,er as r,g as i}from"../app.js";import{t as a}from"./Engagement-B5nSpYZh.js";var o=e(`<!> <!>`,1);function s(e){var s=o(),c=n(s);i(c,{});var l=r(c,2);a(l,{}),t(e,s)}export{s as default};

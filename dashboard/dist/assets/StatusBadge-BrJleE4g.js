@@ -1,1 +1,0 @@
-import{B as e,Nn as t,On as n,Tn as r,_r as i,br as a,fr as o,gr as s,qn as c,zn as l}from"../app.js";import{n as u,t as d}from"./status-BcOxeWZA.js";function f(f,p){i(p,!0);{let i=o(()=>u(p.state));e(f,{get tone(){return l(i)},children:(e,i)=>{a();var o=t();c(e=>r(o,e),[()=>p.label??d(p.state)]),n(e,o)},$$slots:{default:!0}})}s()}export{f as t};

@@ -1,0 +1,1 @@
+import{St as e,yt as t}from"../app.js";var n=()=>e.user?.name.includes(`@`)?e.user.name:void 0,r=()=>!!n()||t(`administer`),i=()=>n()??`the address below`,a=()=>n()?[]:[{name:`to`,label:`Your email address`,type:`email`,autocomplete:`email`}];export{i as n,a as r,r as t};

@@ -1,1 +1,0 @@
-import{gt as e,yt as t}from"../app.js";var n=()=>t.user?.name.includes(`@`)?t.user.name:void 0,r=()=>!!n()||e(`administer`),i=()=>n()??`the address below`,a=()=>n()?[]:[{name:`to`,label:`Your email address`,type:`email`,autocomplete:`email`}];export{i as n,a as r,r as t};
