@@ -7,6 +7,7 @@ export type CancellationCounts = Record<(typeof COUNTS)[number], number>;
 
 interface CancellationPage extends Partial<CancellationCounts> {
   paused_broadcasts?: string[];
+  cancelled_triggers?: string[];
   next_cursor?: string;
 }
 

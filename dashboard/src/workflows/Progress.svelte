@@ -20,7 +20,7 @@
   {#each runs as [state, count] (state)}
     <span data-tone={toneOf(state)}>{formatNumber(count)} {humanize(state)}</span>
   {:else}
-    {#if trigger.state === "scheduled"}<span>Starts <Time at={trigger.start_at} exact /></span>
+    {#if trigger.state === "scheduled"}<span data-tone="info">Starts <Time at={trigger.start_at} exact /></span>
     {:else}No runs{trigger.state === "fanning_out" ? " yet" : ""}{/if}
   {/each}
 </p>

@@ -15,12 +15,14 @@ export async function cancelOpenRuns(
   confirmation: Confirmation,
   progress: (text: string) => void,
 ): Promise<string> {
-  const counts = await cancelMatching({ filter, runs: true, why: confirmation.why }, confirmation, (_, totals) =>
-    progress(`${plural(totals.runs_cancelled, "run")} cancelled. Keep this page open…`),
-  );
+  let triggers = 0;
+  const counts = await cancelMatching({ filter, runs: true, why: confirmation.why }, confirmation, (page, totals) => {
+    triggers += page.cancelled_triggers?.length ?? 0;
+    progress(`${plural(totals.runs_cancelled, "run")} cancelled. Keep this page open…`);
+  });
   const unsent = plural(counts.cancelled, "unsent message");
   const inFlight = counts.in_flight ? ` ${plural(counts.in_flight, "message")} in flight may still arrive.` : "";
-  return `Cancelled ${plural(counts.runs_cancelled, "run")} and ${unsent}.${inFlight}`;
+  return `Cancelled ${plural(triggers, "trigger")}, ${plural(counts.runs_cancelled, "run")} and ${unsent}.${inFlight}`;
 }
 
 export const cancelRunsAction = (workflow: string): Action => ({

@@ -203,7 +203,7 @@ async function cancelsRunsAndExplainsALateTrigger(stage) {
   await checkScreen(stage, "workflow-cancel-runs");
   await page.getByLabel("Only if triggered since").fill("2999-01-01T00:00");
   await confirm();
-  await page.getByText("Cancelled 0 runs").first().waitFor();
+  await page.getByText("Cancelled 0 triggers, 0 runs").first().waitFor();
   await click("Cancel runs");
   await confirm();
   await runsOf(stage, current, { cancelled: 2 });
@@ -249,6 +249,7 @@ async function schedulesAndCancelsTriggers(stage) {
   assert.deepEqual([await stateOf(first), await stateOf(second)], ["scheduled", "cancelled"]);
   await click("Cancel runs");
   await confirm();
+  await page.getByText("Cancelled 1 trigger, 0 runs").waitFor();
   await open(`trigger/${first}`);
   await progress.getByText("Cancelled").waitFor();
   await sees("Scheduled for");
