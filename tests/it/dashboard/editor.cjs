@@ -502,11 +502,11 @@ require("./stage.cjs")(async (stage) => {
     previewsAndTests,
     showsErrorsAtTheirLine,
     rollsBack,
-    warnsBeforePublishing,
-    previewsInTheSendingClass,
     twoEditorsConflict,
     createsTemplate,
     editsBrand,
+    warnsBeforePublishing,
+    previewsInTheSendingClass,
     hostileTextStaysText,
   ])
     await step(stage);
