@@ -91,7 +91,6 @@ async function waiting({ api, send, page, until, open, sees, click, act, picture
   await click("Caps");
   await sees("1 of 1 in 1h");
   await picture("recipient");
-  await act("Show addresses");
   await sees("ann@example.com");
   await act("Lift once");
   await sees("No cap has counted");
