@@ -23,9 +23,8 @@
   let { range }: { range: string } = $props();
 
   const POLL_SECONDS = 30;
-  /** Urgent issues, and those about unsent work, are shown even if there are more. */
+  /** Standing warnings, which are about the configuration, are folded after these. */
   const FIRST_ISSUES = 2;
-  const UNSENT_WORK = ["pauses", "dead-letters", "failed-runs"];
 
   let showsAll = $state(false);
   const failedRuns = new Resource(listFailedRuns, () => POLL_SECONDS);
@@ -41,8 +40,7 @@
   ]);
   const shown = $derived(
     issues.filter(
-      ({ tone, to }, index) =>
-        showsAll || tone === "danger" || UNSENT_WORK.includes(to[0] ?? "") || index < FIRST_ISSUES,
+      ({ tone, isStanding }, index) => showsAll || tone === "danger" || !isStanding || index < FIRST_ISSUES,
     ),
   );
 </script>

@@ -7,6 +7,7 @@ import { formatDuration, formatNumber, formatTime, plural } from "../ui/format";
 import { adviceFor } from "./config-warnings";
 
 export interface HealthIssue {
+  isStanding?: boolean;
   tone: "danger" | "warning";
   text: string;
   /** The arguments of `link` for the screen that helps. */
@@ -157,7 +158,7 @@ export const FAILED_RUNS = warning("Workflow runs have failed in this environmen
 
 /** The most serious issue is first. An outage comes before any warning about the configuration. */
 export function healthIssues(snapshot: Snapshot, canChangeSettings = false): HealthIssue[] {
-  const standing = [...configIssues(snapshot, canChangeSettings)];
+  const standing = Array.from(configIssues(snapshot, canChangeSettings), (issue) => ({ ...issue, isStanding: true }));
   const issues = [
     ...storeIssues(snapshot),
     ...nodeIssues(snapshot),
@@ -168,7 +169,7 @@ export function healthIssues(snapshot: Snapshot, canChangeSettings = false): Hea
     ...standing,
   ];
   function rank(issue: HealthIssue): number {
-    if (issue.tone === "danger") return standing.includes(issue) ? 2 : 0;
+    if (issue.tone === "danger") return issue.isStanding ? 2 : 0;
     return issue.outage && !issue.outage.override.diverted ? 1 : 3;
   }
   return issues.sort((a, b) => rank(a) - rank(b));
