@@ -38,11 +38,12 @@
   const isDown = $derived(!!circuit || provider.isFailing);
   const isOutbox = $derived(!channel && (name === "outbox" || !!entry));
   const kind = $derived(settings?.forms.find(({ kind }) => kind === entry?.values.kind)?.title);
+  // After a deletion, `setup` is still bound for a moment without its entry.
   const actionItems = $derived<MenuEntry[]>([
-    ...(setup?.setupItems() ?? []),
+    ...((entry && setup?.setupItems()) ?? []),
     divertItem(provider),
     ...trafficActions(provider).map((action) => menuItemFor(action, "operate")),
-    ...(setup?.removalItems() ?? []),
+    ...((entry && setup?.removalItems()) ?? []),
   ]);
 </script>
 
