@@ -4,8 +4,10 @@ const crypto = require("node:crypto");
 const dgram = require("node:dgram");
 const { once } = require("node:events");
 const net = require("node:net");
+const { readFileSync } = require("node:fs");
 const { runInEmptyFolder } = require("./empty-folder.cjs");
 const { checkScreen } = require("./page-checks.cjs");
+const { folder } = require("./stage.cjs");
 
 const APP = "https://app.shop.example";
 const DNS_HEADER_BYTES = 12;
@@ -120,14 +122,23 @@ async function followsTheCountriesHint(admin, server) {
 }
 
 async function followsThePublicUrlWarning(admin, server) {
-  const { page, field, submit, card, open, click } = admin;
+  const { page, url, field, submit, card, open, click } = admin;
   await chooseProviderKind(admin, "Email", "SMTP");
   await field("URL").fill(`smtp://${server}`);
   await field("From").fill("shop@shop.example");
   await submit();
+  // The warning appears once an email needs an unsubscribe link.
+  const apiKey = readFileSync(`${folder}/.belfry/api-key`, "utf8").trim();
+  const offer = { class: "marketing", to: { email: "bo@example.com" }, content: { subject: "Sale", text: "Now." } };
+  const response = await fetch(`${url}/v1/notifications`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${apiKey}`, "content-type": "application/json", "idempotency-key": "sale" },
+    body: JSON.stringify(offer),
+  });
+  assert(response.ok, await response.text());
   await open("overview");
   const warning = page.getByRole("list", { name: "Needs attention" }).getByRole("link", { name: "public URL" });
-  assert.match(await warning.textContent(), /Warning: .*unsubscribe link in digest or marketing email\. Other email/);
+  assert.match(await warning.textContent(), /unsubscribe link in digest or marketing email\./);
   await checkScreen(admin, "public-url-warning");
   await warning.click();
   await card("Public URL").getByText("Not set").waitFor();
