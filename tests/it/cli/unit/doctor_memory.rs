@@ -37,7 +37,7 @@ fn assert_result(result: &CheckResult, verdict: CheckVerdict, text: &str) {
 #[test]
 fn projections_match_the_sizing_guide() {
     let gigabytes = |bytes: f64| format!("{:.1}", bytes / 1e9);
-    assert_eq!(gigabytes(projection_at_rate(10.0, false).bytes_without_history()), "17.1");
+    assert_eq!(gigabytes(projection_at_rate(10.0, false).bytes_without_history()), "18.4");
     assert_eq!(gigabytes(projection_at_rate(10.0, true).bytes_with_history()), "0.8");
     let short_retention = MemoryProjection {
         class_loads: vec![ClassLoad {
@@ -48,19 +48,19 @@ fn projections_match_the_sizing_guide() {
         record_retention: Duration::from_secs(3_600),
         ..projection_at_rate(0.0, false)
     };
-    assert_eq!(gigabytes(short_retention.bytes_without_history()), "62.8");
+    assert_eq!(gigabytes(short_retention.bytes_without_history()), "63.9");
 }
 
 #[test]
 fn a_rate_that_fits_only_with_history_is_a_finding_without_it() {
     let servers = [server(24, 1_024)];
     let without_history = projection_at_rate(10.0, false).assess(&servers);
-    assert_result(&without_history, CheckVerdict::Finding, "15.9 GiB (742.5 MiB with [history])");
-    assert_result(&without_history, CheckVerdict::Finding, "Memory may run out in about 16 hours");
+    assert_result(&without_history, CheckVerdict::Finding, "17.1 GiB (742.6 MiB with [history])");
+    assert_result(&without_history, CheckVerdict::Finding, "Memory may run out in about 15 hours");
     assert_result(
         &projection_at_rate(10.0, true).assess(&servers),
         CheckVerdict::Good,
-        "would fill Redis in about 16 hours",
+        "would fill Redis in about 15 hours",
     );
     assert_result(&projection_at_rate(20.0, true).assess(&servers), CheckVerdict::Finding, "run out in about 10 days");
 }
@@ -93,7 +93,7 @@ fn triggers_runs_and_inboxes_need_memory_unless_they_are_in_postgres() {
 fn traffic_that_fits_alone_is_a_finding_beside_recipients() {
     let servers = [server(500, 1_024)];
     let traffic = projection_at_rate(10.0, true);
-    assert_result(&traffic.assess(&servers), CheckVerdict::Good, "742.5 MiB with history");
+    assert_result(&traffic.assess(&servers), CheckVerdict::Good, "742.6 MiB with history");
     let with_people = MemoryProjection { recipient_count: 200_000, recipient_bytes: 480 * MIB, ..traffic };
     assert_result(&with_people.assess(&servers), CheckVerdict::Finding, "Recipients (200000) account for about 480");
 }
