@@ -178,7 +178,9 @@ fn defaults_file_lists_exactly_the_known_keys() {
         }
         match path {
             // These keys are parsed separately, before the provider's own type.
-            "providers.main" => assert!(documented_keys.remove("kind") && documented_keys.remove("rate_limit")),
+            "providers.main" => {
+                assert!(["kind", "rate_limit", "headers"].iter().all(|key| documented_keys.remove(*key)))
+            }
             "providers.ios" | "providers.android" | "providers.web" => assert!(documented_keys.remove("kind")),
             // The remaining key is in a second example, because `allow` and `outbox` are mutually exclusive.
             "environments.staging" => documented_keys.extend(keys_at(&tree, "environments.preview")),
@@ -283,7 +285,8 @@ fn documented_smtp_defaults_match_the_code() {
     let full = Config::load(&ConfigSources { file: Some(full), env: env.clone() }).unwrap();
     let minimal = dir.write_file(
         "short.toml",
-        "[providers.main]\nkind = \"smtp\"\nurl = \"smtp://user@mail.example.com:587\"\nfrom = \"Shop <no-reply@example.com>\"\nhelo = \"notify.example.com\"\nvendor = \"generic\"\nreuse.messages = 500\n",
+        "[providers.main]\nkind = \"smtp\"\nurl = \"smtp://user@mail.example.com:587\"\nfrom = \"Shop <no-reply@example.com>\"\nhelo = \"notify.example.com\"\nvendor = \"generic\"\nreuse.messages = 500\n\
+         headers.X-Auto-Response-Suppress = \"OOF, AutoReply\"\n",
     );
     let minimal = Config::load(&ConfigSources { file: Some(minimal), env }).unwrap();
     let provider_json = |config: &Config| serde_json::to_value(&config.providers["main"]).unwrap();
