@@ -116,7 +116,7 @@ fn the_suppressions_and_caps_of_the_new_address_apply_and_not_those_of_the_old()
             }));
             server.wait_until_terminal(ids.last().unwrap());
         }
-        for (id, reason) in ids.iter().zip(["cap", "hard-bounced"]) {
+        for (id, reason) in ids.iter().zip(["cap", "bounced"]) {
             let delivery = server.wait_until_terminal(id)["deliveries"][0].take();
             assert!(delivery["reason"].as_str().unwrap().contains(reason), "{delivery}");
         }

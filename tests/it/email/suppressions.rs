@@ -86,7 +86,7 @@ fn only_the_address_that_bounces_is_suppressed() {
     let second_notification = app.send_and_wait("second", &body);
     assert_eq!(delivery_states(&second_notification), [(ann, "accepted"), (bob, "suppressed"), (eve, "accepted")]);
     let reason = second_notification["deliveries"][1]["reason"].as_str().unwrap();
-    assert!(reason.starts_with("Suppressed: an earlier message to this address hard-bounced (since 20"), "{reason}");
+    assert!(reason.starts_with("Suppressed: an earlier message to this address bounced (since 20"), "{reason}");
     assert_eq!(app.stub.messages().len(), emails_before + 2);
     // An operator lifts the suppression.
     let path = format!("/v1/suppressions/{}", suppression["id"].as_str().unwrap());

@@ -327,7 +327,7 @@ async fn the_markdown_footer_has_the_unsubscribe_pages_label_in_every_language()
     let author = Author::new(&app, "live").await;
     let languages: toml::Table = include_str!("../../src/preferences/pages/words.toml").parse().unwrap();
     for (language, words) in languages {
-        let meta = format!("description = 'd'\nchannels = ['email']\nlocale = '{language}'");
+        let meta = format!("description = 'd'\nchannels = ['email']\nlocale = '{language}'\nclass = 'marketing'");
         let files = json!({"meta.toml": meta, "subject.txt": "s", "body.md": "b", "sample.json": "{}"});
         let preview = author.ok("POST templates/note/preview", json!({ "files": files })).await.to_string();
         assert!(preview.contains(&format!(">{}</a>", words["unsubscribe"].as_str().unwrap())), "{language}");

@@ -140,13 +140,13 @@ async fn a_batch_has_the_highest_version_among_its_items_with_the_same_collapse_
 #[tokio::test(start_paused = true)]
 async fn an_old_item_that_arrives_last_does_not_expire_the_newest() {
     let mut mail = send("mail", "email", "digest");
-    mail["send"]["collapse"] = json!("gate");
+    mail["send"]["collapse"] = json!("gate-{{ data.flight }}");
     mail["send"]["version"] = json!("{{ data.version }}");
     mail["send"]["expires_at"] = json!("{{ data.until }}");
     let harness = Harness::new(&[json!({"name": "all", "batch": {"window": "10m"}}), mail]).await;
     let now = harness.clock.now();
     for (title, version, until) in [("new", 2, now.plus(60 * MINUTE)), ("old", 1, now.plus(5 * MINUTE))] {
-        let data = json!({"title": title, "version": version, "until": rfc3339(until)});
+        let data = json!({"title": title, "flight": 7, "version": version, "until": rfc3339(until)});
         harness.start(title, &json!({"to": {"recipients": ["ann"]}, "data": data})).await;
     }
     harness.advance_time(10 * MINUTE).await;
