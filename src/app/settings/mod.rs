@@ -40,11 +40,16 @@ impl SettingsHost for LiveConfig {
 
     fn warnings(&self) -> Vec<SettingWarning> {
         let config = &self.current().config;
-        let warnings =
-            config.startup_warnings().into_iter().chain(cap_warnings(config, &self.template_catalog.borrow()));
-        (warnings.chain(self.link_warning()).chain(self.delivery_warnings()))
-            .map(|ConfigWarning { key, message, is_serious }| SettingWarning { key, message, serious: is_serious })
-            .collect()
+        let reported = Vec::from_iter(config.startup_warnings().into_iter().chain(self.link_warning()));
+        let own = config.warnings().into_iter().map(|warning| (!reported.contains(&warning), warning));
+        let others = cap_warnings(config, &self.template_catalog.borrow()).into_iter().chain(self.delivery_warnings());
+        let to_view = |(latent, ConfigWarning { key, message, is_serious })| SettingWarning {
+            key,
+            message,
+            serious: is_serious,
+            latent,
+        };
+        own.chain(others.map(|warning| (false, warning))).map(to_view).collect()
     }
 
     async fn entries(&self) -> Result<Vec<SettingView>, StoreError> {

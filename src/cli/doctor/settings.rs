@@ -60,6 +60,6 @@ async fn ask_server(config: Config) -> anyhow::Result<CheckedSettings> {
         checks.push(CheckResult::new(format!("provider {}", entry.name), verdict, check.detail));
     }
     // The file's own warnings would be wrong without the stored settings.
-    let to_warning = |SettingWarning { key, message, serious }| ConfigWarning { key, message, is_serious: serious };
+    let to_warning = |SettingWarning { key, message, serious, .. }| ConfigWarning { key, message, is_serious: serious };
     Ok(CheckedSettings { config, warnings: settings.warnings.into_iter().map(to_warning).collect(), checks })
 }

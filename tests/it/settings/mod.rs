@@ -248,14 +248,18 @@ fn a_missing_public_url_is_reported_once_an_email_needs_a_link() {
     let server = start("");
     let stub = start_mail_server(&server, PASSWORD);
     server.put(MAIN, &smtp_provider(&stub, PASSWORD));
-    let is_reported = || server.get("/v1/settings").to_string().contains("have an unsubscribe link");
+    let is_latent = || {
+        let warnings = server.get("/v1/settings")["warnings"].take();
+        let warning = warnings.as_array().unwrap().iter().find(|warning| warning["key"] == "http.public_url");
+        warning.map(|warning| warning["latent"] == true)
+    };
     let mut request = email("ann@example.com");
     server.send("receipt", &request);
-    assert!(!is_reported());
+    assert_eq!(is_latent(), Some(true));
     request["class"] = json!("marketing");
     server.send("offer", &request);
     server.put("/v1/settings/classes/transactional", &json!({"caps": []}));
-    assert!(is_reported());
+    assert_eq!(is_latent(), Some(false));
     server.put("/v1/settings/http/public_url", &json!({"value": "https://notify.example.com"}));
-    assert!(!is_reported());
+    assert_eq!(is_latent(), None);
 }

@@ -34,6 +34,10 @@ pub struct SettingWarning {
     pub message: String,
     /// Whether `belfry doctor` fails because of it.
     pub serious: bool,
+    /// Present if only `belfry doctor` reports it so far, because it has affected no message and may be a step of the set-up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub latent: bool,
 }
 
 /// One table of the configuration, such as `[providers.main]`.

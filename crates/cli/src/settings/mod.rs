@@ -171,7 +171,7 @@ pub async fn run(context: &CommandContext, command: &SettingsCommand) -> anyhow:
 /// The change has been made, so a failure here is ignored.
 async fn print_new_warnings(client: &Client, before: &SettingsView) {
     let warnings = fetch(client).await.map(|settings| settings.warnings).unwrap_or_default();
-    for warning in warnings.iter().filter(|warning| !before.warnings.contains(warning)) {
+    for warning in warnings.iter().filter(|warning| !warning.latent && !before.warnings.contains(warning)) {
         eprintln!("warning: {} {}", warning.key, warning.message);
     }
 }
