@@ -15,7 +15,7 @@ use belfry_sandbox::{Purpose, Requester};
 use serde_json::value::RawValue;
 use thiserror::Error;
 
-use crate::files::{HTML, PUSH, SLACK, SMS, SUBJECT, TEXT, WHATSAPP};
+use crate::files::{HTML, MARKDOWN, PUSH, SLACK, SMS, SUBJECT, TEXT, WHATSAPP};
 use crate::inputs::{ContentSource, Destinations, FrozenDevice, RecipientLinks, RenderInputs};
 use crate::lint::ClassPages;
 use crate::people::People;
@@ -211,7 +211,9 @@ pub fn omits_unsubscribe(catalog: &TemplateCatalog, name: &str, classes: &ClassP
     let tests_link = |text: &String| {
         text.split("{%").skip(1).any(|tag| tag.split("%}").next().is_some_and(|tag| tag.contains("unsubscribe_url")))
     };
-    let needs_link = || !template.files.files.values().filter(prints_link).all(tests_link);
+    // A stored template has only what its Markdown was compiled to.
+    let files = template.files.files.iter().filter(|(path, _)| !path.ends_with(MARKDOWN)).map(|(_, text)| text);
+    let needs_link = || !files.filter(prints_link).all(tests_link);
     classes.get(class.unwrap_or(DEFAULT_CLASS)).is_none_or(|page| !page.offers_unsubscribe)
         && (class.is_some() || !needs_link())
 }

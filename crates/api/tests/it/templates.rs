@@ -201,10 +201,15 @@ async fn publishing_returns_the_lint_findings() {
 #[tokio::test]
 async fn a_preview_has_an_unsubscribe_link_only_if_the_real_email_does() {
     let app = editor_app().await;
-    for (class, has_link) in [("class = 'marketing'", true), ("class = 'receipt'", false), ("", false)] {
+    for (class, body, has_link) in [
+        ("class = 'marketing'", "Hi", true),
+        ("class = 'receipt'", "Hi", false),
+        ("", "Hi", false),
+        ("", "[Leave]({{ belfry.unsubscribe_url }})", true),
+    ] {
         let meta = format!("description = 'A note'\nchannels = ['email']\nlocale = 'en'\n{class}");
-        let files = json!({"meta.toml": meta, "subject.txt": "Hi", "body.md": "Hi", "sample.json": "{}"});
+        let files = json!({"meta.toml": meta, "subject.txt": "Hi", "body.md": body, "sample.json": "{}"});
         let preview = template_request(&app, Method::POST, "note/preview", json!({"files": files})).await;
-        assert_eq!((preview.status.as_u16(), preview.text.contains("Unsubscribe")), (200, has_link), "{class}");
+        assert_eq!((preview.status.as_u16(), preview.text.contains("/u/")), (200, has_link), "{}", preview.text);
     }
 }
