@@ -6,7 +6,7 @@ use belfry_domain::engagement::Track;
 
 use super::{LintLevel, TemplateLinter};
 use crate::email_risks::{EmailRisk, find_risks};
-use crate::files::{META, SMS};
+use crate::files::{HTML, MARKDOWN, META, SMS};
 use crate::preview::decoded_len;
 
 /// Total attachment size in bytes above which the lint reports an email, since every recipient downloads it.
@@ -39,7 +39,9 @@ impl TemplateLinter<'_> {
     }
 
     fn check_email(&mut self, email: &EmailMessage, locale: &str) {
-        let body_path = self.template.find_body(locale).1.unwrap_or_default();
+        let html_path = self.template.find_body(locale).1.unwrap_or_default();
+        let markdown_path = html_path.replace(HTML, MARKDOWN);
+        let body_path = if self.template.files.contains(&markdown_path) { markdown_path } else { html_path };
         self.check_images(email.html.as_deref().unwrap_or_default(), &body_path);
         for risk in find_risks(email, &self.possible_tracking()) {
             match &risk {
