@@ -67,10 +67,10 @@ fn mask_string(text: &mut String) {
 
 /// Returns the stand-in for a variable or an attribute that holds a person's name.
 fn sample_name(variable: &str, first_name: &str) -> Option<String> {
-    match variable {
-        "name" | "full_name" => Some(format!("{first_name} {SAMPLE_LAST_NAME}")),
-        "first_name" => Some(first_name.to_owned()),
-        "last_name" => Some(SAMPLE_LAST_NAME.to_owned()),
+    match variable.to_lowercase().replace([' ', '_', '-'], "").as_str() {
+        "name" | "fullname" => Some(format!("{first_name} {SAMPLE_LAST_NAME}")),
+        "firstname" => Some(first_name.to_owned()),
+        "lastname" => Some(SAMPLE_LAST_NAME.to_owned()),
         _ => None,
     }
 }
