@@ -200,7 +200,12 @@ impl SharedTriggerArgs {
             } else {
                 "accepted; follow it with `belfry explain`"
             };
-            format!("{}  {result}\n{}", json_cells(receipt, &["id"]).concat(), describe_invalid_profiles(receipt))
+            let start = receipt["start_at"].as_str().map(|at| format!("Start: {at}.\n")).unwrap_or_default();
+            format!(
+                "{}  {result}\n{start}{}",
+                json_cells(receipt, &["id"]).concat(),
+                describe_invalid_profiles(receipt)
+            )
         })
         .await
     }
@@ -318,7 +323,7 @@ fn describe_cancellation(counts: &WorkflowCancellation) -> String {
         plural(counts.batch_items_removed, "item", "items")
     );
     for (count, singular, plural_form, remark) in [
-        (counts.unfinished_fan_outs, "trigger was", "triggers were", "still creating runs; those are covered too"),
+        (counts.unfinished_fan_outs, "trigger", "triggers", "had yet to create runs; those are covered too"),
         (counts.runs_pending, "run", "runs", "will be ended in the background; a send in progress may complete"),
         (counts.runs_already_ended, "run", "runs", "had already ended"),
         (counts.messages_cancelled, "unsent message is", "unsent messages are", "cancelled"),
