@@ -39,7 +39,7 @@ pub(super) fn warn_of_stale_audience(warnings: &mut Warnings, request: &TriggerR
     }
     if request.replaces && workflow.has_exits() {
         let message = "A trigger with `replace` starts again for people whom `exit_on` has ended in the one that it \
-                       replaces. Leave them out of it, or remove them from its topic.";
+                       replaces. Instead of `exit_on`, remove them from the topic, or give the step a condition.";
         warnings.add(WarningCode::ReplaceForgetsExits, message);
     }
 }
