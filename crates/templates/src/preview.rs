@@ -15,11 +15,11 @@ use belfry_sandbox::{Purpose, Requester};
 use serde_json::value::RawValue;
 use thiserror::Error;
 
-use crate::files::{HTML, MARKDOWN, PUSH, SLACK, SMS, SUBJECT, TEXT, WHATSAPP};
+use crate::files::{HTML, PUSH, SLACK, SMS, SUBJECT, TEXT, WHATSAPP};
 use crate::inputs::{ContentSource, Destinations, FrozenDevice, RecipientLinks, RenderInputs};
 use crate::lint::ClassPages;
 use crate::people::People;
-use crate::{MAX_PUSH_BYTES, RenderError, RenderErrorKind, TemplateCatalog};
+use crate::{FilesByPath, MAX_PUSH_BYTES, RenderError, RenderErrorKind, TemplateCatalog};
 
 /// The result of a preview.
 #[derive(Clone, Debug)]
@@ -202,17 +202,16 @@ pub async fn render_channels(
 pub const DEFAULT_CLASS: &str = "transactional";
 
 /// Whether the template's email is previewed without an unsubscribe link. One that names no class and cannot do without
-/// the link is meant for a class that has it.
+/// the link is meant for a class that has it. `sources` are a stored template's, whose catalog lacks its Markdown.
 #[must_use]
-pub fn omits_unsubscribe(catalog: &TemplateCatalog, name: &str, classes: &ClassPages) -> bool {
+pub fn omits_unsubscribe(catalog: &TemplateCatalog, name: &str, sources: &FilesByPath, classes: &ClassPages) -> bool {
     let Some(template) = catalog.by_name.get(name) else { return false };
     let class = template.meta.class.as_deref();
     let prints_link = |text: &&String| text.contains("belfry.unsubscribe_url");
     let tests_link = |text: &String| {
         text.split("{%").skip(1).any(|tag| tag.split("%}").next().is_some_and(|tag| tag.contains("unsubscribe_url")))
     };
-    // A stored template has only what its Markdown was compiled to.
-    let files = template.files.files.iter().filter(|(path, _)| !path.ends_with(MARKDOWN)).map(|(_, text)| text);
+    let files = template.files.files.values().chain(sources.values());
     let needs_link = || !files.filter(prints_link).all(tests_link);
     classes.get(class.unwrap_or(DEFAULT_CLASS)).is_none_or(|page| !page.offers_unsubscribe)
         && (class.is_some() || !needs_link())

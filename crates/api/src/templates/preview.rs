@@ -166,7 +166,8 @@ pub async fn preview(
     let owner = auth.caller.owner();
     let brand = brand.load(&api, &owner).await?;
     let draft = source.load(&api, &owner, &name).await?;
-    let omits_unsubscribe = omits_unsubscribe(&draft.catalog, &name, &(api.deps.policy)().links.pages);
+    let omits_unsubscribe =
+        omits_unsubscribe(&draft.catalog, &name, &draft.version.sources, &(api.deps.policy)().links.pages);
     let options = with_sample_data(PreviewOptions { omits_unsubscribe, ..options }, &draft, &name);
     let (template, messages) = render_channels(&owner.tenant, &draft.catalog, &name, &options, channel, brand)
         .await

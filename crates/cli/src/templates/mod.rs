@@ -280,7 +280,8 @@ fn finding_to_json(finding: &LintFinding) -> serde_json::Value {
 }
 
 fn print_preview(context: &CommandContext, catalog: &TemplateCatalog, args: &PreviewArgs) -> anyhow::Result<Exit> {
-    let omits_unsubscribe = omits_unsubscribe(catalog, &args.name, &context.load_config()?.class_pages);
+    let omits_unsubscribe =
+        omits_unsubscribe(catalog, &args.name, &Default::default(), &context.load_config()?.class_pages);
     let input = PreviewOptions { omits_unsubscribe, ..args.input.to_preview_options(args.locale.as_ref())? };
     let rendered = preview(catalog, &args.name, &input, args.out.as_deref());
     let rendered = rendered.map_err(|problem| match problem {
