@@ -3154,8 +3154,8 @@ export interface paths {
          *     workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has `expires_at`.
          *     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later triggers.
          *
-         *     With `sequence`, triggers that have one are selected by it instead of by their arrival, and always lose their unsent
-         *     messages.
+         *     With `sequence`, triggers that have one are selected by it instead of by their arrival. Every trigger that it
+         *     cancels then loses its unsent messages.
          */
         post: operations["cancel_workflow"];
         delete?: never;
@@ -7688,6 +7688,8 @@ export interface components {
         };
         SettingWarning: {
             key: string;
+            /** @description Present if only `belfry doctor` reports it so far, because it has affected no message and may be a step of the set-up. */
+            latent?: boolean;
             message: string;
             /** @description Whether `belfry doctor` fails because of it. */
             serious: boolean;

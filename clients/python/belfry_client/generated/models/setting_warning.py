@@ -6,6 +6,8 @@ from typing import Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="SettingWarning")
 
 
@@ -16,11 +18,14 @@ class SettingWarning:
         key (str):
         message (str):
         serious (bool): Whether `belfry doctor` fails because of it.
+        latent (bool | Unset): Present if only `belfry doctor` reports it so far, because it has affected no message and
+            may be a step of the set-up.
     """
 
     key: str
     message: str
     serious: bool
+    latent: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -29,6 +34,8 @@ class SettingWarning:
         message = self.message
 
         serious = self.serious
+
+        latent = self.latent
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -39,6 +46,8 @@ class SettingWarning:
                 "serious": serious,
             }
         )
+        if latent is not UNSET:
+            field_dict["latent"] = latent
 
         return field_dict
 
@@ -51,10 +60,13 @@ class SettingWarning:
 
         serious = d.pop("serious")
 
+        latent = d.pop("latent", UNSET)
+
         setting_warning = cls(
             key=key,
             message=message,
             serious=serious,
+            latent=latent,
         )
 
         setting_warning.additional_properties = d

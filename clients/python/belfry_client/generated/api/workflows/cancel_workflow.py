@@ -150,9 +150,9 @@ def sync_detailed(
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
 
-    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
-    lose their unsent
-    messages.
+    With `sequence`, triggers that have one are selected by it instead of by their arrival. Every
+    trigger that it
+    cancels then loses its unsent messages.
 
     Args:
         name (str):
@@ -198,9 +198,9 @@ def sync(
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
 
-    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
-    lose their unsent
-    messages.
+    With `sequence`, triggers that have one are selected by it instead of by their arrival. Every
+    trigger that it
+    cancels then loses its unsent messages.
 
     Args:
         name (str):
@@ -241,9 +241,9 @@ async def asyncio_detailed(
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
 
-    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
-    lose their unsent
-    messages.
+    With `sequence`, triggers that have one are selected by it instead of by their arrival. Every
+    trigger that it
+    cancels then loses its unsent messages.
 
     Args:
         name (str):
@@ -287,9 +287,9 @@ async def asyncio(
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
 
-    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
-    lose their unsent
-    messages.
+    With `sequence`, triggers that have one are selected by it instead of by their arrival. Every
+    trigger that it
+    cancels then loses its unsent messages.
 
     Args:
         name (str):
