@@ -44,7 +44,7 @@ fn a_waiting_trigger_survives_a_rotation_two_copies_and_a_restore() {
     api.call("POST /v1/topics/flight/subscribers", json!({"add": ["late"]}));
     installation.stop();
     let api = installation.start(NEXT_DAY);
-    assert_eq!(["first", "late"].map(|name| text_for(&api, name)), ["Gate 7"; 2]);
+    assert_eq!(["first", "late"].map(|name| text_for(&api, name)), ["Gate 7\n"; 2]);
     assert_eq!(api.wait_for_value(&path, "/state", "done")["runs"], json!({"completed": 2}));
 }
 
@@ -71,5 +71,5 @@ fn what_is_accepted_before_the_format_rises_keeps_the_previous_rules() {
     trigger(&api, "after");
     installation.stop();
     let api = installation.start(NEXT_DAY);
-    assert_eq!(["before", "after"].map(|name| text_for(&api, name)), ["Gate 1E+1", "Gate 10"]);
+    assert_eq!(["before", "after"].map(|name| text_for(&api, name)), ["Gate 1E+1\n", "Gate 10\n"]);
 }
