@@ -214,6 +214,7 @@ fn the_last_release_continues_after_a_rollback() {
         installation.start("2026-01-15T11:00:00Z");
         installation.stop();
         let older = installation.program.take();
+        installation.keep_rollback = true;
         let manifest = fill(&mut installation);
         installation.program = older;
         let api = installation.start(READ.start_times[1]);

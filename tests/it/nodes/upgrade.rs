@@ -28,6 +28,14 @@ fn stop_gracefully(mut server: Server) {
     assert_eq!(server.wait_for_exit(TIMEOUT).code(), Some(0));
 }
 
+/// The upgrade step that keeps a rollback possible.
+fn keep_rollback(server_dir: &ServerDir) {
+    let path = server_dir.folder().join("belfry.toml");
+    let mut config: toml::Table = std::fs::read_to_string(&path).unwrap().parse().unwrap();
+    config["store"].as_table_mut().unwrap().insert("keep_rollback".into(), true.into());
+    std::fs::write(path, config.to_string()).unwrap();
+}
+
 /// Asserts that the server recognises these intents as duplicates, whichever version first accepted them.
 fn assert_deduplicated(server: &Server, ledger: &AcceptLedger, intent_indexes: impl Iterator<Item = usize>) {
     let (mut client, notification_ids) = (server.client(), ledger.notification_ids());
@@ -61,6 +69,7 @@ fn upgrade_and_rollback_of_two_redis_nodes_under_load_lose_and_duplicate_nothing
     let server_dirs =
         [(); 2].map(|()| ServerDir::with_store(&redis_config(&store.url(), "ack"), sink.address, GRACE_CONFIG));
     let mut nodes = server_dirs.each_ref().map(|server_dir| Some(server_dir.start_program(&older_binary, &[])));
+    server_dirs.iter().for_each(keep_rollback);
     let endpoints =
         nodes.each_ref().map(|node| NodeEndpoint::new(Mutex::new(node.as_ref().map(|server| server.address))));
     for (step, binary) in [&newer_binary, &newer_binary, &older_binary, &older_binary].into_iter().enumerate() {
@@ -126,6 +135,7 @@ fn sqlite_upgrade_keeps_queued_deliveries_and_rollback_requires_the_same_schema_
         (older_and_newer_binaries(), SmtpSink::start(), AcceptLedger::default());
     let server_dir = ServerDir::new(sink.address, "");
     accept_while_paused(&server_dir, &older_binary, &ledger);
+    keep_rollback(&server_dir);
     let initial_schema_version = bump_schema_version(&server_dir, 0);
     resume_and_send_queued(&server_dir, &newer_binary, &ledger, &sink);
     if bump_schema_version(&server_dir, 0) == initial_schema_version {
