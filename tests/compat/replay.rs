@@ -113,6 +113,10 @@ fn read_everything(api: &Api, manifest: &Value) -> Value {
     for pause in results["pauses"]["data"].as_array_mut().unwrap() {
         pause.as_object_mut().unwrap().retain(|member, _| !member.starts_with("held"));
     }
+    // An earlier replay's exports are audited too.
+    let first_replay_at = SHORTLY_AFTER_RECORDING[0].parse::<jiff::Timestamp>().unwrap().as_millisecond();
+    let is_recorded = |line: &Value| line["why"] != "API key" || line["at"].as_i64() < Some(first_replay_at);
+    results["audit"]["data"].as_array_mut().unwrap().retain(is_recorded);
     // The `what` member is a human-readable sentence, whose wording may change, so it is not compared.
     results["audit"]["data"].as_array_mut().unwrap().iter_mut().for_each(|line| line["what"] = Value::Null);
     results
