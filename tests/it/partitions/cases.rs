@@ -7,7 +7,7 @@ use belfry_test_support::wait::{wait_elapsed, wait_until};
 use jiff::Timestamp;
 use serde_json::json;
 
-use super::callers::{self, address, email, scheduled_email, trigger};
+use super::callers::{self, Kind, address, email, scheduled_email, trigger};
 use super::checker::{Checker, LongWork};
 use super::redis::Topology;
 use super::site::{Durability, NODE_COUNT, Node, Site, TIMEOUT};
@@ -76,6 +76,9 @@ fn a_failover_while_writes_are_paused_loses_nothing_even_with_ack() {
     });
     assert_eq!(Checker::new(&site, &[]).check(&intents, &long_work), 0);
     assert_eq!(site.loss_alerts(), [""; 0]);
+    for intent in intents.iter().filter(|intent| matches!(intent.kind, Kind::Marketing | Kind::Trigger)) {
+        assert_eq!(site.sink.received_emails(&intent.name).len(), 1, "{}", intent.name);
+    }
 }
 
 #[test]
