@@ -80,6 +80,8 @@ pub struct AdmissionRules {
 /// What a stored recipient has turned off, for a message that is sent to their address alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HolderConsent {
+    /// Whether they had the address when they were deleted or erased.
+    pub is_former: bool,
     pub is_blocked: bool,
     pub preferences: Preferences,
     /// The unsubscribes that follow the recipient from their other addresses.
@@ -87,6 +89,22 @@ pub struct HolderConsent {
 }
 
 impl HolderConsent {
+    /// Returns the holders whose refusal stops a message, or none. People can share an address, so it takes all who have
+    /// it. One former holder is enough, because only those with an opt-out are remembered.
+    pub fn stopping<'a>(holders: impl IntoIterator<Item = &'a Self>, refuses: impl Fn(&Self) -> bool) -> Vec<&'a Self> {
+        let (mut former, current): (Vec<&Self>, Vec<&Self>) = holders.into_iter().partition(|holder| holder.is_former);
+        if !current.is_empty() && current.iter().all(|holder| refuses(holder)) {
+            return current;
+        }
+        former.retain(|holder| refuses(holder));
+        former
+    }
+
+    #[must_use]
+    pub fn is_address_blocked(holders: &[Self]) -> bool {
+        !Self::stopping(holders, |holder| holder.is_blocked).is_empty()
+    }
+
     /// Whether the recipient has turned the message off. `rules` are the message's, and their preferences are not read.
     #[must_use]
     pub fn has_opted_out(&self, rules: Precedence<'_>, subject: &CallSubject<'_>, now: UnixMs) -> bool {
@@ -123,7 +141,7 @@ impl AdmissionContext<'_> {
     /// accept.
     #[must_use]
     pub fn block_reason(&self, now: UnixMs) -> Option<Reason> {
-        if self.is_blocked || !self.holders.is_empty() && self.holders.iter().all(|holder| holder.is_blocked) {
+        if self.is_blocked || HolderConsent::is_address_blocked(self.holders) {
             return Some(Reason::new(ReasonCode::RecipientBlocked));
         }
         if let Some(suppression_entry) = suppression::find_blocking(self.suppressions, &self.subject, now) {
@@ -135,15 +153,15 @@ impl AdmissionContext<'_> {
         self.precedence().block_reason(self.subject.channel).or_else(|| self.holders_block_reason(now))
     }
 
-    /// People can share an address, so it takes all of them to stop a message.
     fn holders_block_reason(&self, now: UnixMs) -> Option<Reason> {
         let has_opted_out = |holder: &HolderConsent| holder.has_opted_out(self.precedence(), &self.subject, now);
-        let detail = match self.holders.len() {
-            0 => return None,
-            1 => "the setting of the stored recipient who has this address".to_owned(),
-            count => format!("the settings of all {count} stored recipients who have this address"),
+        let detail = match HolderConsent::stopping(self.holders, has_opted_out).as_slice() {
+            [] => return None,
+            [first, ..] if first.is_former => "the setting of a deleted recipient who had this address".to_owned(),
+            [_] => "the setting of the stored recipient who has this address".to_owned(),
+            all => format!("the settings of all {} stored recipients who have this address", all.len()),
         };
-        self.holders.iter().all(has_opted_out).then(|| Reason::with_detail(ReasonCode::TurnedOff, detail))
+        Some(Reason::with_detail(ReasonCode::TurnedOff, detail))
     }
 
     const fn precedence(&self) -> Precedence<'_> {

@@ -218,12 +218,20 @@ async fn add_holders(
         });
     }
     for (batch, indexes) in holder_queries.chunks_mut(MAX_BATCH_ITEMS).zip(result_indexes.chunks(MAX_BATCH_ITEMS)) {
-        for (holder, index) in load_own_consent(sources, batch).await.into_iter().zip(indexes) {
+        let holders = load_own_consent(sources, batch).await;
+        for ((holder, query), index) in holders.into_iter().zip(&*batch).zip(indexes) {
+            let is_former =
+                query.recipient.as_ref().is_some_and(|holder| RetainedOptOuts::is_stand_in(&holder.recipient));
             merge_result(
                 &mut results[*index],
                 holder,
                 |consent, Consent { is_blocked, preferences, suppressions, .. }| {
-                    consent.holders.push(HolderConsent { is_blocked, preferences, unsubscribes: suppressions });
+                    consent.holders.push(HolderConsent {
+                        is_former,
+                        is_blocked,
+                        preferences,
+                        unsubscribes: suppressions,
+                    });
                 },
             );
         }

@@ -22,7 +22,7 @@ pub trait HolderSource: Send + Sync + 'static {
     fn address_sent_alone(&self, delivery: &Delivery, notification: &Notification, inputs: &str)
     -> Option<HeldAddress>;
 
-    /// Returns the ids of each address's holders, in order. Without any, blocked people who had it count as its
-    /// holders.
+    /// Returns the ids of each address's holders, in order. If there are none but a guest, it adds stand-ins for its
+    /// former holders.
     async fn find_holders(&self, addresses: &[HeldAddress]) -> Vec<Result<Vec<String>, StoreError>>;
 }

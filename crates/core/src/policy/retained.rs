@@ -14,9 +14,9 @@ const MAX_HASHES: usize = 16;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetainedOptOuts {
     /// Keyed hashes of the email addresses at which the recipient has unsubscribed, oldest first. The record of an
-    /// address has the hashes of its blocked former holders instead.
+    /// address has the hashes of its former holders instead.
     pub address_hashes: Vec<String>,
-    /// What an erasure kept. It applies while the recipient has no preferences.
+    /// What a deletion or an erasure kept. It applies while the recipient has no preferences.
     pub preferences: Preferences,
     pub block: Option<Block>,
 }
@@ -42,6 +42,12 @@ impl RetainedOptOuts {
     #[must_use]
     pub fn location_of_hash(owner: &Owner, hash: String) -> RecipientRef {
         RecipientRef { owner: owner.clone(), recipient: hash + "\t" }
+    }
+
+    /// Whether the id is from [`Self::location_of_hash`].
+    #[must_use]
+    pub fn is_stand_in(id: &str) -> bool {
+        id.ends_with('\t')
     }
 
     pub fn add_hash(&mut self, added: &str) {

@@ -2,6 +2,7 @@
 //! links to show and undo those too.
 
 use belfry_core::crypto::links::LinkPayload;
+use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::preferences::{RecipientRef, SET_ON_PREFERENCES_PAGE};
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_domain::ChannelKind;
@@ -9,11 +10,12 @@ use belfry_domain::admission::HolderConsent;
 use belfry_domain::precedence::MessageKind;
 use futures::future::try_join_all;
 
+use super::former_holders::deciding_holders;
 use super::snapshot::Snapshot;
 use super::{PreferenceScope, PreferenceService, Result};
-use crate::recipients::holders::{holders_of, without_replaced_guests};
+use crate::recipients::holders::holders_of;
 
-/// A stored recipient who has the address of a link.
+/// A stored recipient who has the address of a link, or a former holder.
 pub(super) struct Holder {
     id: String,
     consent: HolderConsent,
@@ -24,13 +26,13 @@ fn holder_scope(link: &LinkPayload, id: &str) -> PreferenceScope {
 }
 
 impl Snapshot<'_> {
-    /// Whether the address has holders, and all of them have turned these messages off.
+    /// Whether the opt-outs of the address's holders stop these messages.
     pub(super) fn is_stopped_by_holders(&self, kind: MessageKind<'_>, channel: ChannelKind) -> bool {
         let subject = self.subject(kind, channel);
+        let has_opted_out = |holder: &HolderConsent| holder.has_opted_out(self.precedence(kind), &subject, self.now);
         channel == ChannelKind::Email
-            && !self.holders.is_empty()
             && self.catalog.policy.offers_unsubscribe(kind.class)
-            && self.holders.iter().all(|holder| holder.consent.has_opted_out(self.precedence(kind), &subject, self.now))
+            && !HolderConsent::stopping(self.holders.iter().map(|holder| &holder.consent), has_opted_out).is_empty()
     }
 }
 
@@ -40,7 +42,8 @@ impl PreferenceService {
         let mut snapshot = self.snapshot(scope).await?;
         if let Some(email) = link.email.as_deref() {
             let ids = holders_of(&*self.recipients, &scope.owner, &[email]).await?.concat();
-            let reads = Vec::from_iter(without_replaced_guests(ids).into_iter().map(|id| self.load_holder(link, id)));
+            let former = self.find_former_holders(&scope.owner, &[email]).await.pop().unwrap_or(Ok(Vec::new()));
+            let reads = Vec::from_iter(deciding_holders(ids, former)?.into_iter().map(|id| self.load_holder(link, id)));
             snapshot.holders = try_join_all(reads).await?;
         }
         Ok(snapshot)
@@ -51,6 +54,7 @@ impl PreferenceService {
         let record = self.current(&RecipientRef { owner: link.owner(), recipient: id.clone() }).await?;
         let unsubscribes = self.load_suppressions(&scope, &[]).await?;
         let consent = HolderConsent {
+            is_former: RetainedOptOuts::is_stand_in(&id),
             // Whoever has the link can neither see nor lift a block.
             is_blocked: false,
             preferences: record.map(|record| record.preferences).unwrap_or_default(),

@@ -2,6 +2,7 @@
 
 mod block;
 pub mod effective;
+pub(crate) mod former_holders;
 mod holders;
 mod ownership;
 pub mod pages;
@@ -22,6 +23,7 @@ use async_trait::async_trait;
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
 use belfry_core::platform::Platform;
 use belfry_core::policy::defaults::DefaultsSource;
+use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
@@ -126,6 +128,9 @@ impl PreferenceService {
         actor: &str,
         change: impl Fn(&mut Preferences) + Send + Sync,
     ) -> Result<ChangeOutcome> {
+        if let Some(stand_in) = scope.recipient_ref().filter(|holder| RetainedOptOuts::is_stand_in(&holder.recipient)) {
+            return self.change_former_holder(&stand_in, &change).await;
+        }
         self.swap(scope, actor, |mut preferences| {
             change(&mut preferences);
             Some(preferences)

@@ -85,15 +85,16 @@ impl PreferenceService {
                 }
                 Err(error) => return Err(error),
             };
-            self.update_retained(recipient, &|retained| {
-                retained.preferences = record.preferences.clone().into_opt_outs()
-            })
-            .await?;
+            self.retain_opt_outs(recipient, &record.preferences).await?;
             if self.store.swap_preferences(recipient, Some(&record), None).await? {
                 return Ok(());
             }
         }
         Err(contention_error())
+    }
+
+    pub(super) async fn retain_opt_outs(&self, recipient: &RecipientRef, preferences: &Preferences) -> Result<()> {
+        self.update_retained(recipient, &|retained| retained.preferences = preferences.clone().into_opt_outs()).await
     }
 
     pub(super) async fn update_retained(

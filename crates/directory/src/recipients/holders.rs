@@ -17,6 +17,7 @@ use serde::Deserialize;
 
 use super::RecipientService;
 use super::guests::{is_guest, is_test_recipient};
+use crate::preferences::former_holders::deciding_holders;
 
 /// Bounds the work for an address that very many profiles share.
 const MAX_HOLDERS: usize = 128;
@@ -129,14 +130,6 @@ impl RecipientService {
     }
 }
 
-/// A guest stands for whoever has the address, so it counts only while nobody else does.
-pub(crate) fn without_replaced_guests(mut ids: Vec<String>) -> Vec<String> {
-    if !ids.iter().all(|id| is_guest(id)) {
-        ids.retain(|id| !is_guest(id));
-    }
-    ids
-}
-
 #[async_trait]
 impl HolderSource for RecipientService {
     fn address_sent_alone(
@@ -169,15 +162,10 @@ impl HolderSource for RecipientService {
         let mut results = vec![Ok(Vec::new()); addresses.len()];
         for (owner, indexes) in indexes_by_owner {
             let texts = Vec::from_iter(indexes.iter().map(|index| addresses[*index].address.0.as_str()));
-            let former = self.preferences.find_blocked_former_holders(owner, &texts);
+            let former = self.preferences.find_former_holders(owner, &texts);
             let (current, former) = join(self.holders_of_each(owner, &texts), former).await;
             for (index, (current, former)) in indexes.into_iter().zip(current.into_iter().zip(former)) {
-                results[index] = current.and_then(|mut ids| {
-                    if ids.iter().all(|id| is_guest(id)) {
-                        ids.extend(former?);
-                    }
-                    Ok(without_replaced_guests(ids))
-                });
+                results[index] = current.and_then(|ids| deciding_holders(ids, former));
             }
         }
         results

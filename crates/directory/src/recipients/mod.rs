@@ -94,7 +94,7 @@ impl RecipientService {
     pub async fn retain_from_profile(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<(), StoreError> {
         self.note_deleted_sequence(owner, id, profile).await?;
         let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
-        self.preferences.keep_block_at_addresses(&recipient, profile).await
+        self.preferences.keep_opt_outs_at_addresses(&recipient, profile).await
     }
 
     /// Registers a device. Returns `None` if the recipient already has the maximum number of other devices.

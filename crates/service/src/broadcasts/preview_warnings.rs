@@ -7,6 +7,7 @@ use belfry_core::policy::consent::ConsentQuery;
 use belfry_core::policy::holders::HolderSource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::PlannedNotification;
+use belfry_domain::admission::HolderConsent;
 use belfry_domain::broadcast::{AudienceLayout, Broadcast};
 use belfry_request::warnings::{WarningCode, Warnings};
 
@@ -66,8 +67,7 @@ impl BroadcastService {
             }
         }
         for consent in self.directory.load_consent(queries).await {
-            let holders = consent?.holders;
-            if !holders.is_empty() && holders.iter().all(|holder| holder.is_blocked) {
+            if HolderConsent::is_address_blocked(&consent?.holders) {
                 warnings.add(WarningCode::AddressOfBlockedRecipient, BLOCKED_WARNING);
             }
         }
