@@ -21,6 +21,7 @@ use super::{Result, profile_addresses};
 use crate::dead_letters::DeadLetterId;
 use crate::events::dead_payload::has_word;
 use crate::otp::CodeScope;
+use crate::receipts::soft_bounces::erase_streak;
 use crate::replies::Reply;
 
 /// Page size when scanning the outbox for a notification's messages.
@@ -158,8 +159,8 @@ impl ErasureStep<'_> {
         Ok(if next_cursor.is_some() { ErasureStage::DeadLetters(next_cursor) } else { ErasureStage::RemainingData })
     }
 
-    /// Erases the person as an actor, page by page. Then erases the inbox, preferences, topic subscriptions, login codes
-    /// and outbox messages, and redacts suppressions.
+    /// Erases the person as an actor, page by page. Then erases the inbox, preferences, topic subscriptions, login codes,
+    /// outbox messages and counts of soft bounces, and redacts suppressions.
     pub async fn erase_remaining(&mut self, after: Option<&str>, purposes: &[String]) -> Result<ErasureStage> {
         if let (Some(runs), Some(actor)) = (&self.privacy.runs, &self.subject.recipient) {
             let page = runs.erase_actor(&self.owner, actor, after, &*self.privacy.retention).await?;
@@ -196,6 +197,9 @@ impl ErasureStep<'_> {
         self.clear_outbox(self.subject.addresses.iter().chain(&self.subject.recipient).cloned().collect()).await?;
         self.redact_suppressions(self.address_hashes.all().cloned().collect()).await?;
         self.erase_replies(self.address_hashes.all().cloned().collect()).await?;
+        for hash in self.address_hashes.all() {
+            erase_streak(&self.privacy.platform.vault, &self.owner, hash).await?;
+        }
         Ok(ErasureStage::Done)
     }
 

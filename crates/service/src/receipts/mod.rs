@@ -5,7 +5,7 @@ mod mail;
 mod mail_opt_outs;
 pub mod mailbox_worker;
 pub mod opt_outs;
-mod soft_bounces;
+pub(crate) mod soft_bounces;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use belfry_core::crypto::vault::Document;
+use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::documents::DocumentPart;
 use belfry_core::ports::mail_receipts::MailStatus;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::suppressions::{OnConflict, SuppressionEntry};
@@ -55,8 +56,14 @@ fn has_timed_out(delivery: &Delivery) -> bool {
     delivery.reports().any(|report| report.is_failure() && is_timeout(&report.reason))
 }
 
-fn streak_key(owner: &Owner, delivery: &Delivery) -> Key {
-    owner.document_key("soft bounces", &[&delivery.address_hash])
+fn streak_key(owner: &Owner, address_hash: &str) -> Key {
+    owner.document_key("soft bounces", &[address_hash])
+}
+
+pub(crate) async fn erase_streak(vault: &Vault, owner: &Owner, address_hash: &str) -> Result<(), StoreError> {
+    let key = streak_key(owner, address_hash);
+    // Most addresses have none, and a read is cheaper than a durable write.
+    if vault.read_sealed(key, DocumentPart::Stamp).await?.is_empty() { Ok(()) } else { vault.remove(key.into()).await }
 }
 
 impl ReceiptService {
@@ -69,7 +76,7 @@ impl ReceiptService {
         };
         let Some(notification) = self.find_notification(delivery).await? else { return Ok(()) };
         let owner = Owner::from_notification(&notification);
-        let key = streak_key(&owner, delivery);
+        let key = streak_key(&owner, &delivery.address_hash);
         let vault = &self.platform.vault;
         let sent_at = delivery.last_call_at();
         let earlier = vault.get::<Streak>(key).await.or_else(StoreError::absent_if_missing_key)?;
