@@ -159,7 +159,7 @@ fn add_destination(api: &Api, number: usize) {
     );
 }
 
-fn erase(api: &Api, subject: &Value) -> Value {
+pub(super) fn erase(api: &Api, subject: &Value) -> Value {
     wait_for("the erasure", || {
         let report = api.call("POST /v1/erasures", subject.clone());
         if report["done"] == true { Ok(report) } else { Err(report.to_string()) }
@@ -204,7 +204,7 @@ fn check_every_kind(api: &Api, round: usize) {
 }
 
 /// Stops the server, and returns the decrypted records as text.
-fn read_store(installation: &mut Installation, time: &str) -> String {
+pub(super) fn read_store(installation: &mut Installation, time: &str) -> String {
     installation.stop();
     let mut text = String::new();
     edit_records(installation, time, |record| {

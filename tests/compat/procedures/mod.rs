@@ -20,6 +20,7 @@ mod restore;
 mod rotation;
 mod settings;
 mod slack;
+mod soft_bounces;
 mod upgrade;
 mod whatsapp;
 mod workspaces;
