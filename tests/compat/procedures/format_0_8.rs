@@ -1,8 +1,8 @@
-//! A trigger with `start_at`, and the rules by which accepted work is rendered, across the procedures.
+//! A trigger with `start_at`, an address's former holders, and the rules by which accepted work is rendered, across the procedures.
 
 use serde_json::{Value, json};
 
-use super::format_0_4::{reshard_and_restore, rotate_and_copy_to_redis};
+use super::format_0_4::{erase, read_store, reshard_and_restore, rotate_and_copy_to_redis};
 use super::{NEXT_DAY, TODAY, open, open_release};
 use crate::api::{Api, expect_str};
 use crate::fixture::Fixture;
@@ -39,7 +39,7 @@ fn a_waiting_trigger_survives_a_rotation_two_copies_and_a_restore() {
     assert_eq!(rotate_and_copy_to_redis(&mut installation, TODAY).get(&path)["state"], "scheduled");
     let api = reshard_and_restore(&mut installation, TODAY);
     assert_eq!(api.get(&path)["state"], "scheduled");
-    while api.call("POST /v1/erasures", json!({"recipient": "erased"}))["done"] == false {}
+    erase(&api, &json!({"recipient": "erased"}));
     api.call("PUT /v1/recipients/late", json!({"email": "late@air.example.com"}));
     api.call("POST /v1/topics/flight/subscribers", json!({"add": ["late"]}));
     installation.stop();
@@ -58,6 +58,8 @@ fn what_is_accepted_before_the_format_rises_keeps_the_previous_rules() {
         let body = format!(r#"{{"to": {{"recipients": [{}]}}, "data": {{"gate": 1E+1}}}}"#, passenger(name));
         let request = api.with_idempotency_key(name).request(TRIGGER).header("content-type", "application/json");
         assert_eq!(request.body(body).send().unwrap().status(), 202);
+        // The delay counts from the start of the run.
+        api.wait_for_value(&format!("/v1/recipients/{name}/runs"), "/data/0/state", "waiting");
     };
     trigger(&api, "before");
     let later = json!({"to": {"topics": ["flight"]}, "start_at": START_AT, "data": {"gate": 7}});
@@ -72,4 +74,20 @@ fn what_is_accepted_before_the_format_rises_keeps_the_previous_rules() {
     installation.stop();
     let api = installation.start(NEXT_DAY);
     assert_eq!(["before", "after"].map(|name| text_for(&api, name)), ["Gate 1E+1\n", "Gate 10\n"]);
+}
+
+#[test]
+fn an_erased_persons_opt_out_stays_at_their_address_under_hashes_alone() {
+    let mut installation = open(Store::Sqlite);
+    let api = installation.start(TODAY);
+    api.call("PUT /v1/recipients/zelda", json!({"email": "zelda@air.example.com"}));
+    api.call("PUT /v1/preferences/zelda", json!({"categories": {"marketing": {"email": false}}}));
+    erase(&api, &json!({"recipient": "zelda"}));
+    assert!(!read_store(&mut installation, TODAY).contains("zelda"));
+
+    rotate_and_copy_to_redis(&mut installation, TODAY);
+    let api = reshard_and_restore(&mut installation, TODAY);
+    let offer = json!({"class": "marketing", "to": {"email": "zelda@air.example.com"}, "channels": ["email"],
+        "content": {"subject": "Offer", "text": "Offer"}});
+    assert_eq!(api.with_idempotency_key("offer").call("POST /v1/notifications", offer)["state"], "suppressed");
 }
