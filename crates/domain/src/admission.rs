@@ -80,7 +80,7 @@ pub struct AdmissionRules {
 /// What a stored recipient has turned off, for a message that is sent to their address alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HolderConsent {
-    /// Whether they had the address when they were deleted or erased.
+    /// Whether their opt-outs stay at the address although no stored profile of theirs has it.
     pub is_former: bool,
     pub is_blocked: bool,
     pub preferences: Preferences,
@@ -157,7 +157,7 @@ impl AdmissionContext<'_> {
         let has_opted_out = |holder: &HolderConsent| holder.has_opted_out(self.precedence(), &self.subject, now);
         let detail = match HolderConsent::stopping(self.holders, has_opted_out).as_slice() {
             [] => return None,
-            [first, ..] if first.is_former => "the setting of a deleted recipient who had this address".to_owned(),
+            [first, ..] if first.is_former => "the setting of a recipient who had this address".to_owned(),
             [_] => "the setting of the stored recipient who has this address".to_owned(),
             all => format!("the settings of all {} stored recipients who have this address", all.len()),
         };

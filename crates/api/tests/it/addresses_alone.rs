@@ -167,7 +167,7 @@ async fn the_opt_outs_of_a_deleted_or_erased_recipient_hold_until_someone_else_h
             }
         }
         let stopped = send(&tracker, mentions.clone()).await;
-        assert!(stopped.to_string().contains("a deleted recipient who had this address"), "{stopped}");
+        assert!(stopped.to_string().contains("a recipient who had this address"), "{stopped}");
         assert!(!is_sent(&tracker, sms.clone()).await);
         assert!(is_sent(&tracker, comments).await);
 
@@ -176,6 +176,41 @@ async fn the_opt_outs_of_a_deleted_or_erased_recipient_hold_until_someone_else_h
         assert!(!is_sent(&tracker, mentions.clone()).await);
         tracker.ok("PUT /v1/recipients/eve", json!({"email": "home@example.com"})).await;
         assert!(is_sent(&tracker, mentions).await);
+    }
+}
+
+#[tokio::test]
+async fn an_erasure_of_the_address_alone_keeps_its_opt_outs_and_later_choices_apply() {
+    let tracker = Tracker::new().await;
+    let [mentions, comments] = ["mentions", "comments"].map(|name| email_of_category(name, "ann@example.com"));
+    let are_sent = async || [is_sent(&tracker, mentions.clone()).await, is_sent(&tracker, comments.clone()).await];
+    opt_out(&tracker, "ann").await;
+    let subject = json!({"addresses": ["ann@example.com"]});
+    while tracker.ok("POST /v1/erasures", subject.clone()).await.json()["done"] == false {}
+    assert_eq!(are_sent().await, [false, false]);
+
+    tracker.ok("POST /v1/preferences/ann/resubscribe", json!({"category": "mentions", "channel": "email"})).await;
+    assert_eq!(are_sent().await, [true, false]);
+    let swapped = json!({"categories": {"mentions": {"email": false}, "comments": {"email": true}}});
+    tracker.ok("PATCH /v1/preferences/ann", swapped).await;
+    assert_eq!(are_sent().await, [false, true]);
+}
+
+#[tokio::test]
+async fn the_page_of_a_deleted_recipient_also_decides_for_its_address_alone() {
+    let tracker = Tracker::new().await;
+    let alone = email_of_category("mentions", "ann@example.com");
+    let mut by_id = alone.clone();
+    by_id["to"]["recipient"] = "ann".into();
+    let inputs = stored_inputs(&tracker.app, &tracker.ok("POST /v1/notifications", by_id).await).await;
+    let path = format!("/u/{}/preferences", inputs["links"]["tokens"]["to"].as_str().unwrap());
+    tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
+    for (form, expected) in [
+        ("shown=mentions/email&was_on=mentions/email", false),
+        ("shown=mentions/email&was_off=mentions/email&on=mentions/email", true),
+    ] {
+        assert!(visit(&tracker.app, Method::POST, &path, Some(form)).await.text.contains("Saved."));
+        assert_eq!(is_sent(&tracker, alone.clone()).await, expected, "{form}");
     }
 }
 

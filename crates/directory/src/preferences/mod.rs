@@ -29,6 +29,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
+use belfry_core::store_deadline;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::{Preferences, Settings};
@@ -162,16 +163,19 @@ impl PreferenceService {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
             let previous = self.read(&recipient).await?;
-            let current = match &previous {
-                Some(stored) => stored.preferences.clone(),
-                None => self.retained(&recipient).await?.preferences,
-            };
+            let retained = self.retained(&recipient).await?.preferences;
+            let has_retained = retained != Preferences::default();
+            let current = previous.as_ref().map_or(retained, |stored| stored.preferences.clone());
             // A write that kept outdated settings would win over the replay of a lost opt-out.
             read.verify()?;
             let is_new = previous.is_none() || current.level(scope.workspace.as_deref()).is_none();
             let updated = change(current);
             if updated.as_ref().is_some_and(is_too_large) {
                 return Ok(ChangeOutcome::NotStored);
+            }
+            if has_retained {
+                self.change_former_holder(&recipient, &|copy| *copy = updated.clone().unwrap_or_default()).await?;
+                store_deadline::renew();
             }
             let record = updated.map(|preferences| match &previous {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
@@ -184,8 +188,6 @@ impl PreferenceService {
             });
             if record.is_some() {
                 self.reset_index.add(&scope.owner, &recipient.recipient).await?;
-            } else {
-                self.update_retained(&recipient, &|retained| retained.preferences = Preferences::default()).await?;
             }
             if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });

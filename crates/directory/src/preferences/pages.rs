@@ -339,6 +339,7 @@ impl PreferenceService {
             || changes.switches.iter().any(|((_, group), is_on)| *group == ChannelGroup::Email && !is_on)
         {
             self.attribute_opt_out(link);
+            self.keep_opt_outs_at_linked_address(scope).await?;
         }
         self.save_timing(scope, &changes).await?;
         for ((name, group), is_on) in &changes.switches {

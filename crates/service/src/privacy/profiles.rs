@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use belfry_core::ports::StoreError;
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, NON_ASCII_TERM, Profile};
 use belfry_core::store_deadline;
 use belfry_directory::recipients::patch::ProfilePatch;
@@ -109,14 +110,20 @@ impl ErasureStep<'_> {
     async fn erase_from_profile(&mut self, id: String, profile: Profile) -> Result<()> {
         let is_requested =
             |address: &str| self.address_hashes.from_request.contains(&self.privacy.hash_address(address));
-        let email = profile.email.filter(|mailbox| is_requested(&mailbox.email.0)).map(|_| "email");
-        let phone = profile.phone.filter(|number| is_requested(&number.0)).map(|_| "phone");
-        let patch = ProfilePatch::removing(email.into_iter().chain(phone));
+        let erased = Profile {
+            email: profile.email.filter(|mailbox| is_requested(&mailbox.email.0)),
+            phone: profile.phone.filter(|number| is_requested(&number.0)),
+            ..Profile::default()
+        };
+        let fields = erased.email.iter().map(|_| "email").chain(erased.phone.iter().map(|_| "phone"));
+        let patch = ProfilePatch::removing(fields);
         if patch.is_empty() {
             return Ok(());
         }
         self.report.note_retained(format!("recipient {id}"));
         if self.subject.recipient.as_ref().is_none_or(|own_id| *own_id == id) {
+            let recipient = RecipientRef { owner: self.owner.clone(), recipient: id.clone() };
+            self.privacy.directory.preferences.keep_opt_outs_at_addresses(&recipient, &erased).await?;
             let people = vec![(String::new(), InlineRecipient { id, patch })];
             // A removal cannot exceed a limit, so it is never refused.
             drop(self.privacy.directory.recipients.merge_profiles(&self.owner, people).await?);
