@@ -141,7 +141,10 @@ impl SmtpProvider {
     pub fn build(&self, outgoing: &OutgoingMessage) -> Result<BuiltMail, MailBuildError> {
         let RenderedContent::Email(mail) = &outgoing.message else { return Err(MailBuildError::NotAMail) };
         let SmtpSettings { sender, signer, receipts, idempotency, vendor, .. } = &*self.settings;
-        let tracking = receipts.as_ref().zip(self.mark_key.as_ref().map(|key| Tracking::new(key, outgoing)));
+        let tracking = receipts
+            .as_ref()
+            .zip(self.mark_key.as_ref())
+            .map(|(settings, key)| (settings, Tracking::new(key, outgoing)));
         let tracking_headers =
             tracking.map(|(settings, tracking)| settings.tracking_headers(tracking, &mail.headers)).unwrap_or_default();
         let mut provider_headers =
