@@ -132,7 +132,17 @@ fn auto_escape_for(file: &str) -> AutoEscape {
 }
 
 /// Prints the result of a `{{ … }}` tag, escaped for the file's format.
-pub(super) fn write_value(out: &mut Output, state: &mut State, value: &Value) -> Result<(), Error> {
+fn write_value(out: &mut Output, state: &mut State, value: &Value) -> Result<(), Error> {
+    write_in_region(out, state, value, regional::region_for_text(state, value).as_deref())
+}
+
+/// `region` is from [`regional::region_for_text`].
+pub(super) fn write_in_region(
+    out: &mut Output,
+    state: &State,
+    value: &Value,
+    region: Option<&regional::RegionalSettings>,
+) -> Result<(), Error> {
     let skip_escaping = value.is_safe() || *state.auto_escape() == AutoEscape::None;
     let in_json = is_in_json(state);
     match value.kind() {
@@ -146,7 +156,7 @@ pub(super) fn write_value(out: &mut Output, state: &mut State, value: &Value) ->
         }
         ValueKind::String => {
             let text = value.as_str().unwrap_or_default();
-            if !value.is_safe() && regional::is_slack(state) {
+            if region.is_some_and(|region| region.is_slack) {
                 write!(out, "{}", JsonEscaped(&slack::mark(text)))?;
             } else if skip_escaping {
                 out.write_str(text)?;

@@ -53,12 +53,14 @@ pub(crate) fn write_value(out: &mut Output, state: &mut State, value: &Value) ->
     if value.is_none() && language::is_in_json(state) && regional::is_json_part(state) {
         return Ok(write!(out, "{NULL_MARKER}")?);
     }
-    if !regional::needs_isolation(state, value) {
-        return language::write_value(out, state, value);
+    let region = regional::region_for_text(state, value);
+    let region = region.as_deref();
+    if !region.zip(value.as_str()).is_some_and(|(region, text)| regional::needs_isolation(state, text, region)) {
+        return language::write_in_region(out, state, value, region);
     }
     // FIRST STRONG ISOLATE and POP DIRECTIONAL ISOLATE.
     out.write_str("\u{2068}")?;
-    language::write_value(out, state, value)?;
+    language::write_in_region(out, state, value, region)?;
     Ok(out.write_str("\u{2069}")?)
 }
 

@@ -103,11 +103,17 @@ pub fn text_length(state: &State) -> TextLength {
     region(state).map(|region| region.text_length).unwrap_or_default()
 }
 
-/// Whether the template sets `isolate_values`, and the value is text with letters that run against the file's direction.
-/// Markup and links are left alone, because invisible characters would break them.
-pub fn needs_isolation(state: &State, value: &Value) -> bool {
-    let Some(text) = value.as_str().filter(|_| !value.is_safe()) else { return false };
-    let Some(region) = region(state).filter(|region| region.is_right_to_left || !text.is_ascii()) else { return false };
+/// Returns the settings for printing a value, if it is text that is not markup. No other value depends on them.
+pub fn region_for_text(state: &State, value: &Value) -> Option<Arc<RegionalSettings>> {
+    value.as_str().filter(|_| !value.is_safe()).and_then(|_| region(state))
+}
+
+/// Whether the template sets `isolate_values`, and the text has letters that run against the file's direction.
+/// Links are left alone, because invisible characters would break them.
+pub fn needs_isolation(state: &State, text: &str, region: &RegionalSettings) -> bool {
+    if !region.is_right_to_left && text.is_ascii() {
+        return false;
+    }
     // The blocks that Unicode reserves for right-to-left scripts.
     let is_right_to_left = |letter| matches!(letter, '\u{590}'..='\u{8ff}' | '\u{fb1d}'..='\u{fefc}' | '\u{10800}'..='\u{10fff}' | '\u{1e800}'..='\u{1efff}');
     text.chars().any(|letter| letter.is_alphabetic() && is_right_to_left(letter) != region.is_right_to_left)
