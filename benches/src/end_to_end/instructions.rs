@@ -22,7 +22,7 @@ pub(crate) async fn compare_instructions(plan: &BenchPlan, report: &mut Report) 
     let baseline_name = if plan.baseline.is_some() { "baseline" } else { "itself" };
     for &workload in &plan.workloads {
         let label = format!("{}: the node's instructions per message", workload.name());
-        let mut row = ReportRow::informational(&label, "thousands").at_most(1.03, 1.0).with_baseline(baseline_name);
+        let mut row = ReportRow::informational(&label, "thousands").at_most(1.02, 1.0).with_baseline(baseline_name);
         for _ in 0..plan.rounds {
             let baseline = thousands_per_message(&plan.for_baseline(), workload).await?;
             let measured = thousands_per_message(plan, workload).await?;
