@@ -31,6 +31,8 @@ use crate::{EngineState, expiry, receipt_polling};
 /// Maximum number of claims watched at once. Exceeds the total delivery concurrency of all nodes.
 const MAX_WATCHED_CLAIMS: u32 = 50_000;
 const PURGE_BATCH_SIZE: u16 = 512;
+/// Bounds how long a backlog of overdue receipts delays the reclaiming of leases.
+const MAX_RECEIPT_BATCHES_PER_SWEEP: usize = 64;
 
 /// For each claim, its lease end and when this sweeper first saw that value.
 type WatchedClaims = HashMap<(DeliveryId, ClaimToken), (UnixMs, MonotonicTime)>;
@@ -186,8 +188,19 @@ fn find_reclaimable_claims(
 }
 
 async fn time_out_overdue_receipts(engine: &SharedState) -> Result<(), StoreError> {
+    for _ in 0..MAX_RECEIPT_BATCHES_PER_SWEEP {
+        if !time_out_receipt_batch(engine).await? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the batch was full and this node ended some of it, so that another call may end more.
+async fn time_out_receipt_batch(engine: &SharedState) -> Result<bool, StoreError> {
     let overdue_deliveries =
         engine.deps.deliveries.list_receipt_overdue(engine.deps.clock.now(), max_batch_size()).await?;
+    let is_full = overdue_deliveries.len() >= MAX_BATCH_ITEMS;
     let (policy, mut transitions) = (engine.policy(), Vec::new());
     for delivery in overdue_deliveries {
         if receipt_polling::poller_for(&policy, &delivery).is_some() {
@@ -200,19 +213,20 @@ async fn time_out_overdue_receipts(engine: &SharedState) -> Result<(), StoreErro
         }
     }
     if transitions.is_empty() {
-        return Ok(());
+        return Ok(false);
     }
     let write_results = engine
         .deps
         .deliveries
         .apply(transitions.iter().map(|(updated_delivery, _)| updated_delivery.clone()).collect())
         .await?;
+    let has_progress = write_results.contains(&WriteResult::Done);
     for ((updated_delivery, telemetry), result) in transitions.into_iter().zip(write_results) {
         if result == WriteResult::Done {
             engine.emit_transition_events(&updated_delivery, telemetry);
         }
     }
-    Ok(())
+    Ok(is_full && has_progress)
 }
 
 /// Measures lane depths and records the lanes that are held, and those whose provider is no longer configured. Workers

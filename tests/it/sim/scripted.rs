@@ -23,10 +23,12 @@ use super::accept_path::Intent;
 use super::executor::WORLD;
 use super::random_plan;
 use super::scenario::{RunPlan, SimRun, owner};
+use super::world::LEASE_DURATION;
 
 #[derive(Default)]
 struct CountingProvider {
     is_capable: bool,
+    promises_receipts: bool,
     is_down: AtomicBool,
     call_count: AtomicU32,
 }
@@ -38,7 +40,7 @@ impl Provider for CountingProvider {
     }
 
     fn sends_receipts(&self) -> bool {
-        false
+        self.promises_receipts
     }
 
     fn unsupported_content(&self, _: &RenderedContent, _: &Address) -> Option<String> {
@@ -170,5 +172,19 @@ fn a_message_moves_to_a_capable_provider_even_if_its_first_render_fails() {
         let fail: Hook = Box::pin(async { Err(MessageRenderError::Busy { retry_after: Duration::ZERO }) });
         send(&run, ChannelKind::WhatsApp, &route, 1, |deps| before_first_render(deps, fail)).await;
         assert_eq!(route.map(|provider| provider.call_count.load(SeqCst)), [0, 1]);
+    });
+}
+
+#[test]
+fn a_backlog_of_missing_receipts_ends_in_one_sweep() {
+    simulate(|run| async move {
+        let silent = CountingProvider { is_capable: true, promises_receipts: true, ..CountingProvider::default() };
+        let ids = send(&run, ChannelKind::WhatsApp, &[Arc::new(silent)], 600, |_| {}).await;
+        let deliveries = || ids.iter().map(|id| run.read_record(*id).unwrap().deliveries.remove(0));
+        let last_deadline = deliveries().map(|delivery| delivery.receipt_until.unwrap()).max().unwrap();
+        run.world.sim.sleep(Duration::from_secs(60)).await;
+        let last_end = deliveries().map(|delivery| delivery.ended_at.unwrap()).max().unwrap();
+        // A node sweeps four times in a lease.
+        assert!(last_end.since(last_deadline) < LEASE_DURATION / 2, "{:?}", last_end.since(last_deadline));
     });
 }
