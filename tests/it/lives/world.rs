@@ -187,14 +187,24 @@ impl World {
             // A record expires some time after its last receipt could have come.
             Phase::WeeksLater => {
                 self.pass_time(4 * DAY);
-                // The newest is the last to end.
-                wait_until("no receipt is awaited", TIMEOUT, || {
-                    let newest = self.search("state=accepted&channel=sms");
-                    newest.iter().all(|sms| sms["deliveries"][0]["ended"] == true).then_some(())
-                });
+                self.wait_until_no_receipt_is_awaited();
                 self.pass_time(21 * DAY);
                 self.wait_until_none("");
             }
+        }
+    }
+
+    fn wait_until_no_receipt_is_awaited(&self) {
+        let mut cursor = Some(String::new());
+        while let Some(parameter) = cursor {
+            cursor = wait_until("no receipt is awaited", TIMEOUT, || {
+                let page = self.server.get(&format!("/v1/notifications?limit=100&state=accepted{parameter}"));
+                let notifications = page["data"].as_array().unwrap().iter();
+                let mut deliveries =
+                    notifications.flat_map(|notification| notification["deliveries"].as_array().unwrap());
+                let next = page["next_cursor"].as_str().map(|next| format!("&cursor={next}"));
+                deliveries.all(|delivery| delivery["ended"] == true).then_some(next)
+            });
         }
     }
 
@@ -220,7 +230,7 @@ impl World {
     pub fn wait_until_none(&self, query: &str) {
         wait_with_progress(&format!("no notification has {query}"), TIMEOUT, || {
             let found = self.search(query);
-            found.first().map_or(Ok(()), |first| Err((found.len(), first["id"].clone(), first["state"].clone())))
+            found.first().map_or(Ok(()), |first| Err((found.len(), first.to_string())))
         });
     }
 
