@@ -111,7 +111,18 @@ impl HolderConsent {
         let decision = Precedence { preferences: &self.preferences, ..rules }.decide(subject.channel);
         self.is_blocked
             || (!decision.is_on && matches!(decision.level, Level::Workspace | Level::General))
-            || suppression::find_blocking(&self.unsubscribes, subject, now).is_some()
+            || self.unsubscribes.iter().any(|entry| entry.blocks(subject, now) && !self.is_waived(entry, subject))
+    }
+
+    /// Whether someone at the address has asked for the message since its former holder unsubscribed.
+    fn is_waived(&self, unsubscribe: &Suppression, subject: &CallSubject<'_>) -> bool {
+        self.is_former
+            && self.preferences.consents.iter().any(|consent| {
+                consent.at >= unsubscribe.since
+                    && consent.category == subject.category
+                    && consent.channel == subject.channel
+                    && consent.brand.as_deref().is_none_or(|brand| subject.brand == Some(brand))
+            })
     }
 }
 

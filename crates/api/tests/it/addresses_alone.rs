@@ -11,20 +11,20 @@ use crate::test_tracker::Tracker;
 
 const STOP: &str = "/admin/api/stop-email";
 
-fn email(class: &str, to: &str) -> Value {
+pub fn email(class: &str, to: &str) -> Value {
     json!({"class": class, "to": {"email": to}, "channels": ["email"], "content": {"subject": "s", "text": "t"}})
 }
 
-async fn send(tracker: &Tracker, request: Value) -> Value {
+pub async fn send(tracker: &Tracker, request: Value) -> Value {
     let receipt = tracker.ok("POST /v1/notifications", request).await.json();
     tracker.app.get(&format!("/v1/notifications/{}", receipt["id"].as_str().unwrap())).await.json()
 }
 
-async fn is_sent(tracker: &Tracker, request: Value) -> bool {
+pub async fn is_sent(tracker: &Tracker, request: Value) -> bool {
     send(tracker, request).await["state"] != "suppressed"
 }
 
-async fn opt_out(tracker: &Tracker, recipient: &str) {
+pub async fn opt_out(tracker: &Tracker, recipient: &str) {
     tracker.ok(&format!("PUT /v1/preferences/{recipient}"), json!({"every": {"all": false}})).await;
 }
 
@@ -133,113 +133,6 @@ async fn the_pages_of_such_an_email_show_and_undo_the_opt_outs_of_the_holders() 
             assert!(is_sent(&tracker, by_id).await, "{form}: {recipient}");
         }
     }
-}
-
-async fn erase(tracker: &Tracker, recipient: &str) {
-    while tracker.ok("POST /v1/erasures", json!({"recipient": recipient})).await.json()["done"] == false {}
-}
-
-fn email_of_category(category: &str, to: &str) -> Value {
-    let mut request = email("marketing", to);
-    request["category"] = category.into();
-    request["to"]["locale"] = "en".into();
-    request
-}
-
-#[tokio::test]
-async fn the_opt_outs_of_a_deleted_or_erased_recipient_hold_until_someone_else_has_the_address() {
-    for is_erasure in [false, true] {
-        let tracker = Tracker::new().await;
-        let sms = json!({"class": "marketing", "to": {"phone": "+46701234567"}, "channels": ["sms"], "content": {"sms": "t"}});
-        let [mentions, comments] = ["mentions", "comments"].map(|name| email_of_category(name, "Home@example.com"));
-        for (id, preferences) in [
-            ("bob", json!({"categories": {"mentions": {"email": false}}})),
-            ("cy", json!({"every": {"sms": false}})),
-            ("di", json!({"every": {"all": true}})),
-        ] {
-            let path = format!("/v1/recipients/{id}");
-            tracker.ok(&format!("PUT {path}"), json!({"email": "home@example.com", "phone": "+46701234567"})).await;
-            tracker.ok(&format!("PUT /v1/preferences/{id}"), preferences).await;
-            if is_erasure {
-                erase(&tracker, id).await;
-            } else {
-                tracker.ok(&format!("DELETE {path}"), Value::Null).await;
-            }
-        }
-        let stopped = send(&tracker, mentions.clone()).await;
-        assert!(stopped.to_string().contains("a recipient who had this address"), "{stopped}");
-        assert!(!is_sent(&tracker, sms.clone()).await);
-        assert!(is_sent(&tracker, comments).await);
-
-        tracker.ok("DELETE /v1/preferences/cy", Value::Null).await;
-        assert!(is_sent(&tracker, sms).await);
-        assert!(!is_sent(&tracker, mentions.clone()).await);
-        tracker.ok("PUT /v1/recipients/eve", json!({"email": "home@example.com"})).await;
-        assert!(is_sent(&tracker, mentions).await);
-    }
-}
-
-#[tokio::test]
-async fn an_erasure_of_the_address_alone_keeps_its_opt_outs_and_later_choices_apply() {
-    let tracker = Tracker::new().await;
-    let [mentions, comments] = ["mentions", "comments"].map(|name| email_of_category(name, "ann@example.com"));
-    let are_sent = async || [is_sent(&tracker, mentions.clone()).await, is_sent(&tracker, comments.clone()).await];
-    opt_out(&tracker, "ann").await;
-    let subject = json!({"addresses": ["ann@example.com"]});
-    while tracker.ok("POST /v1/erasures", subject.clone()).await.json()["done"] == false {}
-    assert_eq!(are_sent().await, [false, false]);
-
-    tracker.ok("POST /v1/preferences/ann/resubscribe", json!({"category": "mentions", "channel": "email"})).await;
-    assert_eq!(are_sent().await, [true, false]);
-    let swapped = json!({"categories": {"mentions": {"email": false}, "comments": {"email": true}}});
-    tracker.ok("PATCH /v1/preferences/ann", swapped).await;
-    assert_eq!(are_sent().await, [false, true]);
-}
-
-#[tokio::test]
-async fn the_page_of_a_deleted_recipient_also_decides_for_its_address_alone() {
-    let tracker = Tracker::new().await;
-    let alone = email_of_category("mentions", "ann@example.com");
-    let mut by_id = alone.clone();
-    by_id["to"]["recipient"] = "ann".into();
-    let inputs = stored_inputs(&tracker.app, &tracker.ok("POST /v1/notifications", by_id).await).await;
-    let path = format!("/u/{}/preferences", inputs["links"]["tokens"]["to"].as_str().unwrap());
-    tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
-    for (form, expected) in [
-        ("shown=mentions/email&was_on=mentions/email", false),
-        ("shown=mentions/email&was_off=mentions/email&on=mentions/email", true),
-    ] {
-        assert!(visit(&tracker.app, Method::POST, &path, Some(form)).await.text.contains("Saved."));
-        assert_eq!(is_sent(&tracker, alone.clone()).await, expected, "{form}");
-    }
-}
-
-#[tokio::test]
-async fn an_unsubscribe_at_an_earlier_address_counts_after_a_deletion() {
-    let tracker = Tracker::new().await;
-    tracker.suppress(json!({"kind": "unsubscribe"})).await;
-    tracker.ok("PUT /v1/recipients/ann", json!({"email": "new@example.com"})).await;
-    tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
-    assert!(!is_sent(&tracker, email("marketing", "new@example.com")).await);
-}
-
-#[tokio::test]
-async fn the_pages_undo_one_opt_out_of_a_former_holder_and_leave_the_others_and_the_block() {
-    let tracker = Tracker::new().await;
-    let [mentions, comments] = ["mentions", "comments"].map(|name| email_of_category(name, "ann@example.com"));
-    let inputs = stored_inputs(&tracker.app, &tracker.ok("POST /v1/notifications", mentions.clone()).await).await;
-    let path = format!("/u/{}", inputs["links"]["tokens"]["to"].as_str().unwrap());
-    opt_out(&tracker, "ann").await;
-    tracker.ok("PUT /v1/recipients/ann/block", json!({"reason": "Fraud"})).await;
-    tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
-    assert!(visit(&tracker.app, Method::GET, &path, None).await.text.contains("no longer be sent"));
-
-    assert!(visit(&tracker.app, Method::POST, &path, Some("action=resubscribe")).await.text.contains("is sent to"));
-    assert!(send(&tracker, mentions.clone()).await.to_string().contains("blocked"));
-    tracker.ok("DELETE /v1/recipients/ann/block", Value::Null).await;
-    assert!(is_sent(&tracker, mentions).await);
-    assert!(!is_sent(&tracker, comments).await);
-    assert_eq!(tracker.app.get("/v1/preferences/ann").await.json()["consents"], json!([]));
 }
 
 #[tokio::test]

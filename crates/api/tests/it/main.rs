@@ -39,6 +39,7 @@ mod email_content;
 mod engagement;
 mod expired_redrives;
 mod field_validation;
+mod former_holders;
 mod json_variants;
 mod key_lifetimes;
 mod late_repeats;

@@ -8,15 +8,18 @@ use crate::crypto::secret::Secret;
 use crate::ports::deliveries::Owner;
 use crate::ports::preferences::{Block, PreferenceRecord, RecipientRef};
 
-/// Maximum number of addresses whose unsubscribes follow one recipient.
+/// Maximum length of each of a recipient's two lists of addresses.
 const MAX_HASHES: usize = 16;
+/// Marks a former address in the stored list. Version 0.7 keeps such an entry, and finds no unsubscribe for it.
+const FORMER_PREFIX: &str = "@";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetainedOptOuts {
-    /// Keyed hashes of the email addresses at which the recipient has unsubscribed, oldest first. The record of an
-    /// address has the hashes of its former holders instead.
+    /// Keyed hashes of the email addresses at which the recipient has unsubscribed, oldest first.
     pub address_hashes: Vec<String>,
-    /// What a deletion or an erasure kept. It applies while the recipient has no preferences.
+    /// Keyed hashes of the addresses that list the recipient as a former holder, oldest first.
+    pub former_addresses: Vec<String>,
+    /// What an erasure kept. It applies while the recipient has no preferences.
     pub preferences: Preferences,
     pub block: Option<Block>,
 }
@@ -26,7 +29,7 @@ impl RetainedOptOuts {
     #[must_use]
     pub fn person_hash(secret: &Secret, RecipientRef { owner, recipient }: &RecipientRef) -> String {
         match recipient.strip_suffix('\t') {
-            Some(hash) => hash.to_owned(),
+            Some(hashes) => hashes.split_once('\t').map_or(hashes, |(person, _)| person).to_owned(),
             None => hex(&secret.hash(&["opt-outs", &owner.tenant, recipient].map(str::as_bytes))[..16]),
         }
     }
@@ -44,6 +47,12 @@ impl RetainedOptOuts {
         RecipientRef { owner: owner.clone(), recipient: hash + "\t" }
     }
 
+    /// Returns a stand-in that shares the person's retained record, and has preferences of its own.
+    #[must_use]
+    pub fn former_holder(owner: &Owner, person_hash: &str, address_hash: &str) -> RecipientRef {
+        Self::location_of_hash(owner, format!("{person_hash}\t{address_hash}"))
+    }
+
     /// Whether the id is from [`Self::location_of_hash`].
     #[must_use]
     pub fn is_stand_in(id: &str) -> bool {
@@ -51,23 +60,39 @@ impl RetainedOptOuts {
     }
 
     pub fn add_hash(&mut self, added: &str) {
-        self.address_hashes.retain(|hash| hash != added);
-        self.address_hashes.push(added.to_owned());
-        self.address_hashes.drain(..self.address_hashes.len().saturating_sub(MAX_HASHES));
+        add_newest(&mut self.address_hashes, added);
+    }
+
+    pub fn add_former_address(&mut self, added: &str) {
+        add_newest(&mut self.former_addresses, added);
     }
 
     #[must_use]
     pub fn from_record(record: Option<PreferenceRecord>) -> Self {
         let Some(PreferenceRecord { preferences, set_by, block, .. }) = record else { return Self::default() };
-        Self { address_hashes: set_by.split_whitespace().map(str::to_owned).collect(), preferences, block }
+        let mut retained = Self { preferences, block, ..Self::default() };
+        for entry in set_by.split_whitespace() {
+            match entry.strip_prefix(FORMER_PREFIX) {
+                Some(hash) => retained.former_addresses.push(hash.to_owned()),
+                None => retained.address_hashes.push(entry.to_owned()),
+            }
+        }
+        retained
     }
 
     /// Returns `None` if there is nothing to store. The hashes go in `set_by`, because a new field would keep version
-    /// 0.3 from replaying the change log.
+    /// 0.3 from replaying the change log. Former addresses come first, because version 0.7 shortens the list there.
     #[must_use]
     pub fn into_record(self, changed_at: UnixMs) -> Option<PreferenceRecord> {
-        let set_by = self.address_hashes.join(" ");
         let has_content = self != Self::default();
+        let former = self.former_addresses.iter().map(|hash| format!("{FORMER_PREFIX}{hash}"));
+        let set_by = Vec::from_iter(former.chain(self.address_hashes)).join(" ");
         has_content.then_some(PreferenceRecord { preferences: self.preferences, changed_at, set_by, block: self.block })
     }
+}
+
+fn add_newest(hashes: &mut Vec<String>, added: &str) {
+    hashes.retain(|hash| hash != added);
+    hashes.push(added.to_owned());
+    hashes.drain(..hashes.len().saturating_sub(MAX_HASHES));
 }

@@ -19,7 +19,9 @@ impl PreferenceService {
     }
 
     pub async fn unblock(&self, recipient: &RecipientRef) -> Result<()> {
-        self.update_retained(recipient, &|retained| retained.block = None).await
+        let former_addresses = self.retained(recipient).await?.former_addresses;
+        self.update_retained(recipient, &|retained| retained.block = None).await?;
+        self.settle_former_addresses(recipient, &former_addresses).await
     }
 
     /// For an erasure, because a reason can describe the person.

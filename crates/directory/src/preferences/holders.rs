@@ -63,7 +63,8 @@ impl PreferenceService {
         Ok(Holder { id, consent })
     }
 
-    /// Turns this email on for each holder, if their opt-outs stop it.
+    /// Turns this email on for each holder, if their opt-outs stop it. For a former holder, that applies only at this
+    /// address.
     pub(super) async fn resubscribe_holders(
         &self,
         link: &LinkPayload,
@@ -74,7 +75,13 @@ impl PreferenceService {
             for holder in &snapshot.holders {
                 let scope = holder_scope(link, &holder.id);
                 let own_snapshot = self.snapshot(&scope).await?;
-                self.resubscribe(&own_snapshot, kind, ChannelKind::Email, SET_ON_PREFERENCES_PAGE).await?;
+                let (channel, actor) = (ChannelKind::Email, SET_ON_PREFERENCES_PAGE);
+                if holder.consent.is_former {
+                    let stand_in = RecipientRef { owner: link.owner(), recipient: holder.id.clone() };
+                    self.update_copy(&stand_in, &self.opt_in(&own_snapshot, kind, channel, actor)).await?;
+                } else {
+                    self.resubscribe(&own_snapshot, kind, channel, actor).await?;
+                }
             }
         }
         Ok(())

@@ -29,7 +29,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
-use belfry_core::store_deadline;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::{Preferences, Settings};
@@ -129,9 +128,6 @@ impl PreferenceService {
         actor: &str,
         change: impl Fn(&mut Preferences) + Send + Sync,
     ) -> Result<ChangeOutcome> {
-        if let Some(stand_in) = scope.recipient_ref().filter(|holder| RetainedOptOuts::is_stand_in(&holder.recipient)) {
-            return self.change_former_holder(&stand_in, &change).await;
-        }
         self.swap(scope, actor, |mut preferences| {
             change(&mut preferences);
             Some(preferences)
@@ -163,8 +159,7 @@ impl PreferenceService {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
             let previous = self.read(&recipient).await?;
-            let retained = self.retained(&recipient).await?.preferences;
-            let has_retained = retained != Preferences::default();
+            let RetainedOptOuts { preferences: retained, former_addresses, .. } = self.retained(&recipient).await?;
             let current = previous.as_ref().map_or(retained, |stored| stored.preferences.clone());
             // A write that kept outdated settings would win over the replay of a lost opt-out.
             read.verify()?;
@@ -173,10 +168,7 @@ impl PreferenceService {
             if updated.as_ref().is_some_and(is_too_large) {
                 return Ok(ChangeOutcome::NotStored);
             }
-            if has_retained {
-                self.change_former_holder(&recipient, &|copy| *copy = updated.clone().unwrap_or_default()).await?;
-                store_deadline::renew();
-            }
+            self.change_copies(&recipient, &former_addresses, &|copy| change(copy).unwrap_or_default()).await?;
             let record = updated.map(|preferences| match &previous {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
                 _ => PreferenceRecord {
@@ -188,8 +180,11 @@ impl PreferenceService {
             });
             if record.is_some() {
                 self.reset_index.add(&scope.owner, &recipient.recipient).await?;
+            } else {
+                self.update_retained(&recipient, &|retained| retained.preferences = Preferences::default()).await?;
             }
             if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
+                self.settle_former_addresses(&recipient, &former_addresses).await?;
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }
         }

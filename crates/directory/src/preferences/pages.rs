@@ -330,16 +330,17 @@ impl PreferenceService {
             return Ok(());
         }
         let mut ticked = choices.ticked(submitted);
-        if self.save_switches(&snapshot, &changes).await? == ChangeOutcome::NotStored {
+        let stops_email = changes.classes.values().any(|is_on| !is_on)
+            || changes.switches.iter().any(|((_, group), is_on)| *group == ChannelGroup::Email && !is_on);
+        let save = self.save_switches(&snapshot, &changes);
+        let outcome = if stops_email { self.opt_out_at_linked_address(scope, save).await? } else { save.await? };
+        if outcome == ChangeOutcome::NotStored {
             self.suppress_unticked(&snapshot, &changes, &ticked).await?;
         } else {
             ticked.retain(|(choice, group)| submitted.switches.contains_key(&(choice.category.clone(), *group)));
         }
-        if changes.classes.values().any(|is_on| !is_on)
-            || changes.switches.iter().any(|((_, group), is_on)| *group == ChannelGroup::Email && !is_on)
-        {
+        if stops_email {
             self.attribute_opt_out(link);
-            self.keep_opt_outs_at_linked_address(scope).await?;
         }
         self.save_timing(scope, &changes).await?;
         for ((name, group), is_on) in &changes.switches {

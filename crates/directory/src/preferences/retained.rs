@@ -6,8 +6,8 @@ use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
 use belfry_core::ports::suppressions::Addressee;
-use belfry_domain::ChannelKind;
 use belfry_domain::preferences::Preferences;
+use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
 use futures::future::try_join_all;
 
@@ -85,16 +85,15 @@ impl PreferenceService {
                 }
                 Err(error) => return Err(error),
             };
-            self.retain_opt_outs(recipient, &record.preferences).await?;
+            let former_addresses = self.retained(recipient).await?.former_addresses;
+            self.change_copies(recipient, &former_addresses, &Preferences::into_opt_outs).await?;
+            let opt_outs = record.preferences.clone().into_opt_outs();
+            self.update_retained(recipient, &|retained| retained.preferences = opt_outs.clone()).await?;
             if self.store.swap_preferences(recipient, Some(&record), None).await? {
-                return Ok(());
+                return self.settle_former_addresses(recipient, &former_addresses).await;
             }
         }
         Err(contention_error())
-    }
-
-    pub(super) async fn retain_opt_outs(&self, recipient: &RecipientRef, preferences: &Preferences) -> Result<()> {
-        self.update_retained(recipient, &|retained| retained.preferences = preferences.clone().into_opt_outs()).await
     }
 
     pub(super) async fn update_retained(
@@ -102,20 +101,31 @@ impl PreferenceService {
         recipient: &RecipientRef,
         change: &(dyn Fn(&mut RetainedOptOuts) + Sync),
     ) -> Result<()> {
-        let location = RetainedOptOuts::location(&self.platform.secret, recipient);
+        self.update_record(&RetainedOptOuts::location(&self.platform.secret, recipient), &|record, now| {
+            let mut retained = RetainedOptOuts::from_record(record);
+            change(&mut retained);
+            retained.into_record(now)
+        })
+        .await
+    }
+
+    /// Replaces a record with what `change` returns for it and the time.
+    pub(super) async fn update_record(
+        &self,
+        location: &RecipientRef,
+        change: &(dyn Fn(Option<PreferenceRecord>, UnixMs) -> Option<PreferenceRecord> + Sync),
+    ) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
-            let previous = self.read(&location).await?;
+            let previous = self.read(location).await?;
             // A write that kept an outdated record would win over the replay of a lost block.
             read.verify()?;
-            let mut retained = RetainedOptOuts::from_record(previous.clone());
-            change(&mut retained);
-            let record = retained.into_record(self.platform.clock.now());
+            let record = change(previous.clone(), self.platform.clock.now());
             if record.is_none() && previous.is_none() {
                 return Ok(());
             }
             self.reset_index.add(&location.owner, &location.recipient).await?;
-            if self.store.swap_preferences(&location, previous.as_ref(), record.as_ref()).await? {
+            if self.store.swap_preferences(location, previous.as_ref(), record.as_ref()).await? {
                 return Ok(());
             }
         }

@@ -31,6 +31,10 @@ impl Snapshot<'_> {
         self.blocking(kind, channel).filter(|entry| entry.kind == SuppressionKind::Unsubscribe)
     }
 
+    fn is_switched_off(&self, kind: MessageKind<'_>, channel: ChannelKind) -> bool {
+        self.scope.recipient.is_some() && !self.precedence(kind).decide(channel).is_on
+    }
+
     fn has_consent(&self, category: &str, channel: ChannelKind) -> bool {
         self.preferences.consents.iter().any(|consent| {
             consent.channel == channel && consent.category == category && consent.brand == self.scope.workspace
@@ -57,17 +61,10 @@ impl PreferenceService {
         actor: &str,
     ) -> Result<ChangeOutcome> {
         let scope = snapshot.scope;
-        let is_off = scope.recipient.is_some() && !snapshot.precedence(kind).decide(channel).is_on;
+        let is_off = snapshot.is_switched_off(kind, channel);
         let entries: Vec<SuppressionEntry> = snapshot.unsubscribes(kind, channel).cloned().collect();
         if is_off || !entries.is_empty() || !snapshot.has_consent(kind.category, channel) {
-            let consent = self.new_consent(actor, channel, scope.workspace.as_deref(), kind.category);
-            let opt_in = |stored: &mut Preferences| {
-                if is_off {
-                    snapshot.set_switch(stored, kind.category, &[channel], true);
-                }
-                add_consent(stored, &consent);
-            };
-            let outcome = self.change(scope, actor, opt_in).await?;
+            let outcome = self.change(scope, actor, self.opt_in(snapshot, kind, channel, actor)).await?;
             if is_off && outcome == ChangeOutcome::NotStored {
                 return Ok(outcome);
             }
@@ -85,6 +82,24 @@ impl PreferenceService {
             }
         }
         Ok(ChangeOutcome::Updated)
+    }
+
+    /// Returns the change that turns one category on and records the consent.
+    pub(super) fn opt_in(
+        &self,
+        snapshot: &Snapshot<'_>,
+        kind: MessageKind<'_>,
+        channel: ChannelKind,
+        actor: &str,
+    ) -> impl Fn(&mut Preferences) + Send + Sync {
+        let is_off = snapshot.is_switched_off(kind, channel);
+        let consent = self.new_consent(actor, channel, snapshot.scope.workspace.as_deref(), kind.category);
+        move |stored| {
+            if is_off {
+                snapshot.set_switch(stored, kind.category, &[channel], true);
+            }
+            add_consent(stored, &consent);
+        }
     }
 
     /// Removes one unsubscribe as a whole, at the request of the person on their page.

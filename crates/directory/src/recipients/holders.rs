@@ -20,7 +20,7 @@ use super::guests::{is_guest, is_test_recipient};
 use crate::preferences::former_holders::deciding_holders;
 
 /// Bounds the work for an address that very many profiles share.
-const MAX_HOLDERS: usize = 128;
+pub(crate) const MAX_HOLDERS: usize = 128;
 
 /// Recipient ids by the spelling of an address.
 type HoldersBySpelling = BTreeMap<String, BTreeSet<String>>;

@@ -77,7 +77,9 @@ impl RecipientService {
     pub async fn remove_recipient(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
         match self.store.get_recipient(owner, id).await {
             Ok(Some(Recipient { profile, .. })) => {
-                self.retain_from_profile(owner, id, &profile).await?;
+                self.note_deleted_sequence(owner, id, &profile).await?;
+                let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
+                self.preferences.keep_opt_outs_at_addresses(&recipient, &profile).await?;
                 let change = ProfileSwap { recipient: id.to_owned(), expected: profile, new: Profile::default() };
                 self.preferences.carry_over_unsubscribes(owner, &[change]).await?;
             }
@@ -85,16 +87,6 @@ impl RecipientService {
             Err(error) => return Err(error),
         }
         self.store.remove_recipient(owner, id).await
-    }
-
-    /// Keeps, under keyed hashes, what must outlast a profile that is about to be deleted or erased.
-    ///
-    /// # Errors
-    /// As [`Self::get_recipient`].
-    pub async fn retain_from_profile(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<(), StoreError> {
-        self.note_deleted_sequence(owner, id, profile).await?;
-        let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
-        self.preferences.keep_opt_outs_at_addresses(&recipient, profile).await
     }
 
     /// Registers a device. Returns `None` if the recipient already has the maximum number of other devices.

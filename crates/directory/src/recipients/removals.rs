@@ -31,7 +31,7 @@ impl RecipientService {
     }
 
     /// Keeps the highest sequence of a profile that is about to be deleted or erased.
-    pub(super) async fn note_deleted_sequence(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<()> {
+    pub async fn note_deleted_sequence(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<()> {
         let Some(highest) = profile.sequences.values().copied().max() else { return Ok(()) };
         let note = |stored: &mut Option<Removals>| {
             let removals = stored.get_or_insert_default();

@@ -56,11 +56,9 @@ impl ErasureStep<'_> {
             self.erase_name(recipient_id, stored_recipient.as_ref()).await?;
             self.erase_destinations(recipient_id).await?;
             if let Some(stored) = &stored_recipient {
-                self.privacy
-                    .directory
-                    .recipients
-                    .retain_from_profile(&self.owner, recipient_id, &stored.profile)
-                    .await?;
+                let recipients = &self.privacy.directory.recipients;
+                recipients.note_deleted_sequence(&self.owner, recipient_id, &stored.profile).await?;
+                self.keep_opt_outs_at_addresses(recipient_id, &stored.profile).await?;
             }
             // Remove even if no recipient was found, to complete an interrupted removal.
             if !self.keeps_permanent_data {

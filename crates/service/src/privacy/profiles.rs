@@ -107,6 +107,15 @@ impl ErasureStep<'_> {
         Ok(ErasureStage::Profiles(after))
     }
 
+    /// A replay writes nothing. The change log has these writes, and would yield to a copy of the restored preferences.
+    pub(super) async fn keep_opt_outs_at_addresses(&self, id: &str, erased: &Profile) -> Result<()> {
+        if self.erased_at.is_some() {
+            return Ok(());
+        }
+        let recipient = RecipientRef { owner: self.owner.clone(), recipient: id.to_owned() };
+        self.privacy.directory.preferences.keep_opt_outs_at_addresses(&recipient, erased).await
+    }
+
     async fn erase_from_profile(&mut self, id: String, profile: Profile) -> Result<()> {
         let is_requested =
             |address: &str| self.address_hashes.from_request.contains(&self.privacy.hash_address(address));
@@ -122,8 +131,7 @@ impl ErasureStep<'_> {
         }
         self.report.note_retained(format!("recipient {id}"));
         if self.subject.recipient.as_ref().is_none_or(|own_id| *own_id == id) {
-            let recipient = RecipientRef { owner: self.owner.clone(), recipient: id.clone() };
-            self.privacy.directory.preferences.keep_opt_outs_at_addresses(&recipient, &erased).await?;
+            self.keep_opt_outs_at_addresses(&id, &erased).await?;
             let people = vec![(String::new(), InlineRecipient { id, patch })];
             // A removal cannot exceed a limit, so it is never refused.
             drop(self.privacy.directory.recipients.merge_profiles(&self.owner, people).await?);
