@@ -32,6 +32,8 @@ fn use_marketing(api: &Api) {
     let request =
         json!({"class": "marketing", "to": {"email": "xi@example.com"}, "content": {"subject": "a", "text": "b"}});
     api.with_idempotency_key("consent").call("POST /v1/notifications", request);
+    api.call("PUT /v1/recipients/left", json!({"email": "left@example.com"}));
+    api.call("PUT /v1/preferences/left", json!({"every": {"sms": false}}));
 }
 
 fn opt_out(api: &Api) {
@@ -42,9 +44,10 @@ fn opt_out(api: &Api) {
         api.call(&format!("PUT /v1/preferences/{recipient}"), json!({"categories": {"tips": {"email": true}}}));
         switch_marketing(api, recipient, "all", false);
     }
-    for recipient in ["switched-erased", "refused-erased"] {
+    for recipient in ["switched-erased", "refused-erased", "left"] {
         while api.call("POST /v1/erasures", json!({"recipient": recipient}))["done"] == false {}
     }
+    api.call("PATCH /v1/preferences/left", json!({"categories": {"tips": {"email": false}}}));
     api.call("PUT /v1/recipients/moved", json!({"email": "old@example.com"}));
     api.call("POST /v1/suppressions", json!({"channel": "email", "address": "old@example.com", "kind": "unsubscribe"}));
     api.call("PUT /v1/recipients/moved", json!({"email": "new@example.com"}));
@@ -58,7 +61,18 @@ fn assert_receives(api: &Api, recipients: &[&str], gets_tips: bool) {
     }
 }
 
+fn assert_former_address_follows_its_holder(api: &Api) {
+    let tip = json!({"category": "tips", "to": {"email": "left@example.com"}, "channels": ["email"],
+        "content": {"subject": "a", "text": "b"}});
+    let is_stopped =
+        |key| api.with_idempotency_key(key).call("POST /v1/notifications", tip.clone())["state"] == "suppressed";
+    assert!(is_stopped("before-opt-in"));
+    api.call("PATCH /v1/preferences/left", json!({"categories": {"tips": {"email": true}}}));
+    assert!(!is_stopped("after-opt-in"));
+}
+
 fn assert_kept(api: &Api) {
+    assert_former_address_follows_its_holder(api);
     assert_receives(api, &["switched", "switched-erased"], true);
     assert_receives(api, &["refused", "refused-erased", "moved"], false);
     assert_eq!(switch_marketing(api, "refused", "all", true), json!({"tips": {"email": true}}));
@@ -117,6 +131,12 @@ fn across_a_rollback() {
     assert_receives(&api, &["switched"], true);
     assert_receives(&api, &["refused"], false);
 
+    // Both rewrite the record that names the former address.
+    api.call("PUT /v1/recipients/left/block", json!({"reason": "Fraud"}));
+    api.call("DELETE /v1/recipients/left/block", Value::Null);
+
     installation.program = None;
-    assert_receives(&installation.restart(), &["refused-erased", "moved"], false);
+    let api = installation.restart();
+    assert_receives(&api, &["refused-erased", "moved"], false);
+    assert_former_address_follows_its_holder(&api);
 }
