@@ -54,16 +54,13 @@ fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Returns the seed in `BELFRY_SIM_SEED`, or else the first `BELFRY_SIM_SEEDS` or `default_count` seeds.
+/// Returns `BELFRY_SIM_SEEDS` seeds from `BELFRY_SIM_SEED` on. Without a count, a given seed runs alone.
 fn seeds(default_count: u64) -> std::ops::Range<u64> {
-    match env_number("BELFRY_SIM_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => {
-            let count = env_number("BELFRY_SIM_SEEDS").unwrap_or(default_count);
-            assert!(count > 0, "BELFRY_SIM_SEEDS must be at least 1");
-            0..count
-        }
-    }
+    let first = env_number("BELFRY_SIM_SEED");
+    let count = env_number("BELFRY_SIM_SEEDS").unwrap_or(if first.is_some() { 1 } else { default_count });
+    assert!(count > 0, "BELFRY_SIM_SEEDS must be at least 1");
+    let first = first.unwrap_or(0);
+    first..first + count
 }
 
 /// Generates the plan for a seed: which requests are made and when each node crashes.
