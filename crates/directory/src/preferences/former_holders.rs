@@ -53,7 +53,9 @@ impl PreferenceService {
         self.add_former_holder(&recipient, &hashes).await?;
         let outcome = opt_out.await?;
         // Until now there was no opt-out, so another change may have removed the address.
-        self.add_former_holder(&recipient, &hashes).await?;
+        if !self.retained(&recipient).await?.former_addresses.contains(&address.hash) {
+            self.add_former_holder(&recipient, &hashes).await?;
+        }
         Ok(outcome)
     }
 
@@ -127,14 +129,14 @@ impl PreferenceService {
             // An empty copy is stored too, because the opt-outs that an erasure kept would otherwise take its place.
             Some(PreferenceRecord { preferences, changed_at, set_by: String::new(), block: None })
         })
-        .await?;
-        store_deadline::renew();
-        Ok(())
+        .await
     }
 
     async fn add_former_holder(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
-        let add = |retained: &mut RetainedOptOuts| address_hashes.iter().for_each(|h| retained.add_former_address(h));
-        self.update_retained(recipient, &add).await?;
+        self.update_retained(recipient, &|retained| {
+            address_hashes.iter().for_each(|hash| retained.add_former_address(hash));
+        })
+        .await?;
         self.copy_switches(recipient, address_hashes).await?;
         let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
         for hash in address_hashes {
@@ -159,9 +161,12 @@ impl PreferenceService {
             let list = RetainedOptOuts::location_of_hash(&recipient.owner, hash.clone());
             self.update_list(&list, &|people| people.retain(|listed| *listed != person)).await?;
             self.store.remove_preferences(&self.stand_in(recipient, hash)).await?;
+            store_deadline::renew();
         }
-        self.update_retained(recipient, &|retained| retained.former_addresses.retain(|h| !address_hashes.contains(h)))
-            .await
+        self.update_retained(recipient, &|retained| {
+            retained.former_addresses.retain(|hash| !address_hashes.contains(hash))
+        })
+        .await
     }
 
     /// Repeats until no change was stored during the copying.
@@ -215,9 +220,7 @@ impl PreferenceService {
             let (preferences, set_by) = (Preferences::default(), people.join(" "));
             (!people.is_empty()).then_some(PreferenceRecord { preferences, changed_at, set_by, block: None })
         })
-        .await?;
-        store_deadline::renew();
-        Ok(())
+        .await
     }
 
     fn stand_in(&self, recipient: &RecipientRef, address_hash: &str) -> RecipientRef {

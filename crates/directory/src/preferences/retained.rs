@@ -6,6 +6,7 @@ use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
 use belfry_core::ports::suppressions::Addressee;
+use belfry_core::store_deadline;
 use belfry_domain::preferences::Preferences;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
@@ -126,6 +127,7 @@ impl PreferenceService {
             }
             self.reset_index.add(&location.owner, &location.recipient).await?;
             if self.store.swap_preferences(location, previous.as_ref(), record.as_ref()).await? {
+                store_deadline::renew();
                 return Ok(());
             }
         }
