@@ -270,6 +270,11 @@ impl Preferences {
         }
     }
 
+    #[must_use]
+    pub fn has_opt_outs(&self) -> bool {
+        self.clone().into_opt_outs() != Self::default()
+    }
+
     /// Keeps only the settings that turn messages on or off.
     #[must_use]
     pub fn into_switches(mut self) -> Self {

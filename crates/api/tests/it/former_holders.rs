@@ -153,10 +153,10 @@ async fn an_opt_in_on_the_page_of_an_address_lifts_nothing_for_the_id_or_its_oth
         assert!(!is_sent(&tracker, work.clone()).await, "{is_unsubscribe}");
         assert!(!is_sent(&tracker, to_ann(work)).await, "{is_unsubscribe}");
 
-        // The opt-in outlasts a change of something else, but not a new opt-out.
-        tracker.ok("PATCH /v1/preferences/ann", json!({"every": {"sms": false}})).await;
+        // The opt-in outlasts other changes, but not a new opt-out, even a less specific one.
+        tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"email": true}}})).await;
         assert!(is_sent(&tracker, home.clone()).await, "{is_unsubscribe}");
-        tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"mentions": {"email": false}}})).await;
+        tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"mentions": {"all": false}}})).await;
         assert!(!is_sent(&tracker, home).await, "{is_unsubscribe}");
     }
 }
@@ -273,4 +273,25 @@ async fn an_unsubscribe_after_an_opt_in_at_the_address_applies_there() {
     erase(&tracker, "ann").await;
     assert!(post(&address_page, "action=resubscribe").await);
     assert!(!post(&own_page, "List-Unsubscribe=One-Click").await);
+}
+
+#[tokio::test]
+async fn an_unsubscribe_of_the_address_follows_its_holder_out_of_a_deletion_and_an_erasure() {
+    for is_erasure in [false, true] {
+        let tracker = Tracker::new().await;
+        let [home, work] = ["ann@example.com", "work@example.com"].map(|to| email_of_category("mentions", to));
+        let page = page_of(&tracker, home.clone()).await;
+        visit(&tracker.app, Method::POST, &page, Some("List-Unsubscribe=One-Click")).await;
+        if is_erasure {
+            erase(&tracker, "ann").await;
+        } else {
+            tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
+        }
+        assert!(!is_sent(&tracker, to_ann(work)).await, "{is_erasure}");
+
+        tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"email": false}}})).await;
+        tracker.ok("POST /v1/preferences/ann/resubscribe", json!({"category": "mentions", "channel": "email"})).await;
+        assert!(is_sent(&tracker, home).await, "{is_erasure}");
+        assert!(!is_sent(&tracker, email_of_category("comments", "ann@example.com")).await, "{is_erasure}");
+    }
 }

@@ -12,7 +12,7 @@ use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
-use belfry_core::ports::recipients::Profile;
+use belfry_core::ports::recipients::{Profile, ProfileSwap};
 use belfry_core::store_deadline;
 use belfry_domain::preferences::{ConsentRecord, Preferences};
 use belfry_request::{address, phone};
@@ -29,6 +29,9 @@ fn listed_people(record: Option<&PreferenceRecord>) -> Vec<String> {
 impl PreferenceService {
     /// Call this before the profile's addresses are deleted or erased. Stores nothing for someone who has not opted out.
     pub async fn keep_opt_outs_at_addresses(&self, recipient: &RecipientRef, profile: &Profile) -> Result<()> {
+        let id = recipient.recipient.clone();
+        let removal = ProfileSwap { recipient: id, expected: profile.clone(), new: Profile::default() };
+        self.carry_over_unsubscribes(&recipient.owner, &[removal]).await?;
         let addresses = profile.email.iter().map(|mailbox| &mailbox.email).chain(&profile.phone);
         let hashes = Vec::from_iter(addresses.map(|address| self.hash_address(&address.0)));
         if !hashes.is_empty() && self.has_opt_outs(recipient).await? {
@@ -198,7 +201,7 @@ impl PreferenceService {
         let retained = self.retained(recipient).await?;
         Ok(retained.block.is_some()
             || !retained.address_hashes.is_empty()
-            || self.switches(recipient).await?.into_opt_outs() != Preferences::default())
+            || self.switches(recipient).await?.has_opt_outs())
     }
 
     async fn blocked_people_if_full(&self, list: &RecipientRef) -> Result<Vec<String>> {

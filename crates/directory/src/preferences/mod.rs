@@ -168,7 +168,12 @@ impl PreferenceService {
             if updated.as_ref().is_some_and(is_too_large) {
                 return Ok(ChangeOutcome::NotStored);
             }
-            self.change_copies(&recipient, &former_addresses, &|copy| change(copy).unwrap_or_default()).await?;
+            // An opt-in that only a copy has could outrank a new opt-out, so the copy is then replaced.
+            let change_copy = |copy| {
+                let is_opt_out = change(Preferences::default()).is_some_and(|stated| stated.has_opt_outs());
+                if is_opt_out { updated.clone() } else { change(copy) }.unwrap_or_default()
+            };
+            self.change_copies(&recipient, &former_addresses, &change_copy).await?;
             let record = updated.map(|preferences| match &previous {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
                 _ => PreferenceRecord {

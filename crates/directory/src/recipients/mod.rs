@@ -24,8 +24,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::{
-    DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Profile, ProfileSwap, Recipient, RecipientStore,
-    RegisterDeviceResult,
+    DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Recipient, RecipientStore, RegisterDeviceResult,
 };
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, contention_error};
 use belfry_domain::{ChannelKind, UnixMs};
@@ -80,8 +79,6 @@ impl RecipientService {
                 self.note_deleted_sequence(owner, id, &profile).await?;
                 let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
                 self.preferences.keep_opt_outs_at_addresses(&recipient, &profile).await?;
-                let change = ProfileSwap { recipient: id.to_owned(), expected: profile, new: Profile::default() };
-                self.preferences.carry_over_unsubscribes(owner, &[change]).await?;
             }
             Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {}
             Err(error) => return Err(error),
