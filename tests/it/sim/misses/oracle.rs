@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::misses::Miss;
+use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
-use belfry_domain::{NotificationId, State};
+use belfry_domain::timeline::TimelineEvent;
+use belfry_domain::{Delivery, NotificationId, State};
 
 use crate::sim::scenario::{SimRun, classes};
 use crate::sim::world::World;
@@ -57,6 +59,17 @@ pub fn report_count(reports: &[Miss], id: &str) -> u64 {
     reports.iter().filter(|miss| miss.id.as_deref() == Some(id)).map(|miss| miss.count).sum()
 }
 
+/// Whether the delivery had failed or expired before a call that outlasted its lease was reported.
+fn ended_before_late_report(delivery: &Delivery) -> bool {
+    let events = || delivery.timeline.entries.iter().map(|entry| &entry.event);
+    let Some(report) = events().position(|event| matches!(event, TimelineEvent::StaleReport { .. })) else {
+        return false;
+    };
+    events()
+        .take(report)
+        .any(|event| matches!(event, TimelineEvent::Ended { state: StateName::Failed | StateName::Expired }))
+}
+
 pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
     let [delivery] = &record.deliveries[..] else { panic!("the oracle expects one delivery: {record:?}") };
     let observed = world.observations();
@@ -65,8 +78,9 @@ pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
         return Fate::NotRequired;
     }
     if observed.received_messages.iter().any(|message| message.delivery == delivery.id) {
-        let has_only_lapsed =
-            delivery.expired_leases > 0 && delivery.unknown_outcomes == 0 && !delivery.possibly_reached;
+        let knew_of_call =
+            delivery.unknown_outcomes > 0 || delivery.possibly_reached && !ended_before_late_report(delivery);
+        let has_only_lapsed = delivery.expired_leases > 0 && !knew_of_call;
         return if has_only_lapsed { Fate::ReachedDuringCrash } else { Fate::Reached };
     }
     let final_write = ledger.final_writes.get(&delivery.id);
@@ -107,7 +121,7 @@ pub fn check_notifications(
         };
         let delivery = &record.deliveries[0];
         let last = run.world.observations().ledger.final_writes.get(&delivery.id).copied();
-        violations.push((rule, format!("{fate:?}, {:?}, {count} reports: {}, {last:?}", delivery.state, delivery.id)));
+        violations.push((rule, format!("{fate:?}, {count} reports: {delivery:?}, {last:?}")));
     }
     let reported_ids = reports.iter().filter_map(|miss| miss.id.as_ref()?.parse::<NotificationId>().ok());
     let unexpected_ids = reported_ids.filter(|id| !ids.contains(id));
