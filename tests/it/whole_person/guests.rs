@@ -4,7 +4,7 @@ use belfry_test_support::wait::wait_until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{TIMEOUT, define, erase, expect_notes, go, trigger};
+use super::{TIMEOUT, define, erase, expect_notes, go, patch, trigger};
 use crate::server::on_both_stores;
 
 pub(super) const AGENT: &str = "belfry:guest:agent@example.com";
@@ -72,5 +72,21 @@ fn an_erased_number_leaves_the_trigger_that_named_it() {
         go(server, AGENT);
         let expected = ["+46701740602 Gwen Gwen", "agent@example.com Gus Gus", "agent@example.com Gwen Gwen"];
         expect_notes(server, &paths, &expected);
+    });
+}
+
+#[test]
+fn a_guest_keeps_a_number_that_an_erased_recipient_had_too() {
+    on_both_stores("", |server| {
+        define(server, "receipt", &["sms"]);
+        let paths = [("Gus", Some("+46701740601")), ("Gwen", None)]
+            .map(|(name, phone)| trigger(server, name, &[guest(Some(name), phone)]));
+        patch(server, "ann", &json!({"phone": "+46701740601"}));
+        assert_eq!(erase(server, &json!({"recipient": "ann"}))["left"], json!([]));
+        let left = erase(server, &json!({"recipient": "bob", "addresses": ["+46701740601"]}))["left"].take();
+        let guest_id = server.get("/v1/recipients")["data"][0]["id"].take();
+        assert_eq!(left, json!([format!("recipient {}", guest_id.as_str().unwrap())]));
+        go(server, AGENT);
+        expect_notes(server, &paths, &["+46701740601 Gus Gus"]);
     });
 }

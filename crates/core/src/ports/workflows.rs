@@ -1,5 +1,7 @@
 //! Erasure of workflow runs.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 
 use super::StoreError;
@@ -30,7 +32,11 @@ pub trait RunEraser: Send + Sync + 'static {
         retention: &dyn RetentionStore,
     ) -> Result<bool, StoreError>;
 
-    /// Removes the addresses with these hashes from the Cc and Bcc of triggers, whose runs go on without them.
+    /// Returns the ids of the guests to whom a trigger gives the phone number with this hash.
+    async fn find_guests_by_phone(&self, owner: &Owner, hash: &str) -> Result<BTreeSet<String>, StoreError>;
+
+    /// Removes the addresses with these hashes from the Cc, the Bcc and the guests of triggers, whose runs go on without
+    /// them.
     async fn erase_copies(&self, owner: &Owner, address_hashes: &[String]) -> Result<(), StoreError>;
 
     /// Deletes the content of a page of other people's notifications that name the person as an actor. Call it after

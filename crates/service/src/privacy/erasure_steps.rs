@@ -42,11 +42,7 @@ impl ErasureStep<'_> {
         {
             return Ok(ErasureStage::Recipient);
         }
-        if let Some(runs) = &self.privacy.runs
-            && (self.erased_at.is_none() || !runs.has_separate_store())
-        {
-            runs.erase_copies(&self.owner, &Vec::from_iter(self.address_hashes.all().cloned())).await?;
-        }
+        self.erase_addresses_from_triggers().await?;
         let known_addresses =
             stored_recipient.iter().flat_map(|recipient| profile_addresses(&recipient.profile)).map(str::to_owned);
         let tokens =

@@ -1,9 +1,10 @@
 //! Erases the guests that a person was. Each is an erasure of its own, which ends before the person's profile is
 //! removed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::ports::recipients::Recipient;
+use belfry_core::store_deadline;
 use serde_json::json;
 
 use super::erasure::ErasureStep;
@@ -38,5 +39,27 @@ impl ErasureStep<'_> {
         }
         self.next_stage_cursor = Some(json!(is_done).to_string());
         Ok(false)
+    }
+
+    /// With `recipient`, a guest who is someone else keeps a phone number that they share with the person.
+    pub async fn erase_addresses_from_triggers(&mut self) -> Result<()> {
+        let Some(runs) = &self.privacy.runs else { return Ok(()) };
+        if self.erased_at.is_some() && runs.has_separate_store() {
+            return Ok(());
+        }
+        for hash in self.address_hashes.all() {
+            let mut others = BTreeSet::new();
+            if let Some(own_id) = &self.subject.recipient {
+                others = runs.find_guests_by_phone(&self.owner, hash).await?;
+                others.remove(own_id);
+            }
+            if others.is_empty() {
+                runs.erase_copies(&self.owner, std::slice::from_ref(hash)).await?;
+            } else if self.address_hashes.from_request.contains(hash) {
+                others.into_iter().for_each(|id| self.report.note_retained(format!("recipient {id}")));
+            }
+            store_deadline::renew();
+        }
+        Ok(())
     }
 }

@@ -172,6 +172,10 @@ impl RunEraser for Erasure {
         Ok(is_done)
     }
 
+    async fn find_guests_by_phone(&self, owner: &Owner, hash: &str) -> Result<BTreeSet<String>> {
+        self.trigger_erasure.find_guests_by_phone(owner, hash).await
+    }
+
     async fn erase_copies(&self, owner: &Owner, address_hashes: &[String]) -> Result<()> {
         self.trigger_erasure.erase_copies(owner, address_hashes).await
     }

@@ -135,6 +135,25 @@ impl Triggers {
 }
 
 impl TriggerErasure {
+    pub(crate) async fn find_guests_by_phone(&self, owner: &Owner, hash: &str) -> Result<BTreeSet<String>> {
+        let list = List::triggers_with_copy(owner, hash);
+        let mut ids = BTreeSet::new();
+        let mut after = None;
+        loop {
+            let page = list_keys(&self.records, list, after, MAX_PAGE_SIZE).await?;
+            let content_keys = page.items.into_iter().map(|key| content_key(TriggerId(key))).collect();
+            for content in self.records.get_all::<TriggerContent>(content_keys).await? {
+                let guests = content.value.guests.into_iter();
+                ids.extend(guests.filter(|(_, guest)| guest.phone_list == Some(list.key)).map(|(id, _)| id));
+            }
+            after = page.next_cursor;
+            if after.is_none() {
+                return Ok(ids);
+            }
+            store_deadline::renew();
+        }
+    }
+
     /// Removes the addresses with these hashes from the Cc, the Bcc and the guests of every trigger. The triggers go on
     /// without them.
     pub(crate) async fn erase_copies(&self, owner: &Owner, address_hashes: &[String]) -> Result<()> {
