@@ -61,8 +61,7 @@ impl PreferenceStore for RedisStore {
             .map(drop)
     }
 
-    async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {
-        let keys: Vec<Key> = recipients.iter().map(RecipientRef::preferences_key).collect();
+    async fn get_preferences_by_key(&self, keys: Vec<Key>) -> Vec<PreferenceLookup> {
         self.preference_lookups.lookup_all(self, keys).await
     }
 }

@@ -1,6 +1,7 @@
 //! Recipient preferences, one row per recipient.
 
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
+use belfry_domain::Key;
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
@@ -16,7 +17,7 @@ impl SqliteCore {
         expected: Option<&PreferenceRecord>,
         new_record: Option<&PreferenceRecord>,
     ) -> Result<bool> {
-        let stored_record = self.reads().load_preferences(recipient)?;
+        let stored_record = self.reads().load_preferences(recipient.preferences_key())?;
         if stored_record.as_ref() == new_record {
             return Ok(true);
         }
@@ -45,10 +46,9 @@ impl SqliteCore {
 impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::write_preferences`].
-    pub fn load_preferences(&self, recipient: &RecipientRef) -> Result<Option<PreferenceRecord>> {
+    pub fn load_preferences(&self, key: Key) -> Result<Option<PreferenceRecord>> {
         let mut statement = self.conn.prepare_cached(sql::RECIPIENT_PREFERENCES)?;
-        let body: Option<String> =
-            statement.query_row([recipient.preferences_key().as_bytes()], |row| row.get(0)).optional()?;
+        let body: Option<String> = statement.query_row([key.as_bytes()], |row| row.get(0)).optional()?;
         body.map(|body| rows::from_json("a preference record", &body)).transpose()
     }
 }

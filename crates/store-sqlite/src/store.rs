@@ -634,12 +634,11 @@ impl PreferenceStore for SqliteStore {
         self.write_logged(change, move |db, _| db.remove_preferences(&recipient)).await
     }
 
-    async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {
-        let recipient_count = recipients.len();
-        let query = move |reads: ReadQueries<'_>, _| {
-            Ok(recipients.iter().map(|recipient| Ok(reads.load_preferences(recipient)?)).collect())
-        };
-        self.executor.read(query).await.unwrap_or_else(|error| vec![Err(error); recipient_count])
+    async fn get_preferences_by_key(&self, keys: Vec<Key>) -> Vec<PreferenceLookup> {
+        let key_count = keys.len();
+        let query =
+            move |reads: ReadQueries<'_>, _| Ok(keys.iter().map(|key| Ok(reads.load_preferences(*key)?)).collect());
+        self.executor.read(query).await.unwrap_or_else(|error| vec![Err(error); key_count])
     }
 }
 

@@ -74,5 +74,10 @@ pub trait PreferenceStore: Send + Sync + 'static {
 
     /// Returns one result per recipient, in order. Sees all writes acknowledged before the call. An unavailable shard
     /// fails only its own recipients.
-    async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup>;
+    async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {
+        self.get_preferences_by_key(recipients.iter().map(RecipientRef::preferences_key).collect()).await
+    }
+
+    /// Like [`Self::get_preferences`], given each [`RecipientRef::preferences_key`].
+    async fn get_preferences_by_key(&self, keys: Vec<Key>) -> Vec<PreferenceLookup>;
 }
