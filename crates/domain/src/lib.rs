@@ -23,6 +23,7 @@ pub mod ending;
 pub mod endpoint;
 pub mod engagement;
 pub mod escalation;
+pub mod exceptions;
 pub mod explain;
 pub mod failover;
 pub mod frequency;

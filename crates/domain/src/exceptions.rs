@@ -1,0 +1,265 @@
+//! The exceptions to a former holder's opt-outs at one address. They are of two kinds:
+//!
+//! - the person's own opt-ins, such as one category of a class that is off, which their deletion removed from their id;
+//! - the consents given on the address's page, which may be someone else's.
+//!
+//! Either ends with a later opt-out that covers it.
+
+use std::collections::BTreeSet;
+
+use crate::channel::ChannelKind;
+use crate::precedence::{Level, MessageKind, Precedence, TenantDefaults};
+use crate::preferences::{ChannelToggles, ConsentRecord, Preferences, Settings, is_unset};
+
+/// Returns the class of a category, or the name itself if it is a class's or unknown.
+pub trait ClassOf {
+    fn class_of<'a>(&'a self, name: &'a str) -> &'a str;
+}
+
+/// The opt-ins and consents, together with the opt-outs that the person had when they were stored.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Exceptions(pub Preferences);
+
+impl Exceptions {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.consents.is_empty() && !switches(&self.0).any(|switch| switch.is_on)
+    }
+
+    /// Returns the opt-outs in `current` that came after the exceptions, if there are any.
+    #[must_use]
+    pub fn later_opt_outs(&self, current: &Preferences) -> Option<Preferences> {
+        let known = Vec::from_iter(switches(&self.0));
+        let mut later = current.clone().into_opt_outs();
+        retain_switches(&mut later, |switch| !known.contains(&switch));
+        later.has_opt_outs().then_some(later)
+    }
+
+    /// Ends the exceptions that `opt_outs` cover.
+    pub fn yield_to(&mut self, opt_outs: &Preferences, classes: &impl ClassOf) {
+        let opt_outs = &opt_outs.clone().into_opt_outs();
+        let before = self.0.clone();
+        retain_switches(&mut self.0, |switch| !switch.is_on || !outranks(switch, opt_outs, classes));
+        // An opt-in for all channels also hides less specific ones from a channel that is off for everything.
+        let mut after = Preferences::default();
+        while after != self.0 {
+            after.clone_from(&self.0);
+            retain_switches(&mut self.0, |switch| !switch.is_on || !turns_on(&before, &after, switch, classes));
+        }
+        self.0.consents.retain(|ConsentRecord { category, brand, channel, .. }| {
+            let kind = MessageKind { class: classes.class_of(category), category, brand: brand.as_deref() };
+            !is_off(opt_outs, kind, *channel)
+        });
+    }
+
+    /// Makes `current` the opt-outs that the exceptions came after, and drops the opt-ins that make no difference to them.
+    pub fn rebase(&mut self, current: &Preferences, classes: &impl ClassOf) {
+        let all = self.apply_to(current.clone().into_opt_outs());
+        self.0.clone_from(&all);
+        for switch in switches(&all).filter(|switch| switch.is_on) {
+            let mut without = levels_of(switch, &self.0);
+            retain_switches(&mut without, |other| other != switch);
+            if !turns_on(&without, &self.0, switch, classes) && !turns_on(&self.0, &without, switch, classes) {
+                retain_switches(&mut self.0, |other| other != switch);
+            }
+        }
+    }
+
+    /// Adds the opt-ins of `preferences`. Call [`Self::rebase`] afterwards.
+    pub fn add_opt_ins(&mut self, preferences: &Preferences) {
+        switches(preferences).filter(|switch| switch.is_on).for_each(|switch| set(&mut self.0, switch));
+    }
+
+    /// Returns what decides at the address, given the person's preferences.
+    #[must_use]
+    pub fn apply_to(&self, mut current: Preferences) -> Preferences {
+        switches(&self.0).filter(|switch| switch.is_on).for_each(|switch| set(&mut current, switch));
+        Preferences { consents: self.0.consents.clone(), ..current }
+    }
+}
+
+/// One stored `true` or `false`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Switch<'a> {
+    workspace: Option<&'a str>,
+    place: Place<'a>,
+    /// `None` for all channels.
+    channel: Option<ChannelKind>,
+    is_on: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place<'a> {
+    Every,
+    Named(&'a str),
+    RowOnly(&'a str),
+}
+
+impl<'a> Place<'a> {
+    const fn name(self) -> Option<&'a str> {
+        match self {
+            Self::Every => None,
+            Self::Named(name) | Self::RowOnly(name) => Some(name),
+        }
+    }
+}
+
+fn switches(preferences: &Preferences) -> impl Iterator<Item = Switch<'_>> {
+    let workspaces = preferences.workspaces.iter().map(|(id, settings)| (Some(id.as_str()), settings));
+    workspaces.chain([(None, &preferences.general)]).flat_map(|(workspace, settings)| {
+        let named = settings.categories.iter().map(|(name, toggles)| (Place::Named(name), toggles));
+        let row_only = settings.row_only.iter().map(|(name, row)| (Place::RowOnly(name), &row.switches));
+        named.chain(row_only).chain([(Place::Every, &settings.every)]).flat_map(move |(place, toggles)| {
+            let channels = toggles.channels.iter().map(|(channel, is_on)| (Some(*channel), *is_on));
+            let all = toggles.all.map(|is_on| (None, is_on));
+            channels.chain(all).map(move |(channel, is_on)| Switch { workspace, place, channel, is_on })
+        })
+    })
+}
+
+fn retain_switches(preferences: &mut Preferences, is_kept: impl Fn(Switch<'_>) -> bool) {
+    let workspaces = preferences.workspaces.iter_mut().map(|(id, settings)| (Some(id.as_str()), settings));
+    for (workspace, settings) in workspaces.chain([(None, &mut preferences.general)]) {
+        let retain = |place: Place<'_>, toggles: &mut ChannelToggles| {
+            toggles
+                .channels
+                .retain(|channel, is_on| is_kept(Switch { workspace, place, channel: Some(*channel), is_on: *is_on }));
+            toggles.all =
+                toggles.all.filter(|is_on| is_kept(Switch { workspace, place, channel: None, is_on: *is_on }));
+            !is_unset(toggles)
+        };
+        retain(Place::Every, &mut settings.every);
+        settings.categories.retain(|name, toggles| retain(Place::Named(name), toggles));
+        settings.row_only.retain(|name, row| retain(Place::RowOnly(name), &mut row.switches));
+    }
+    preferences.workspaces.retain(|_, settings| !settings.is_empty());
+}
+
+fn set(preferences: &mut Preferences, Switch { workspace, place, channel, is_on }: Switch<'_>) {
+    let settings = match workspace {
+        Some(id) => preferences.workspaces.entry(id.to_owned()).or_default(),
+        None => &mut preferences.general,
+    };
+    let toggles = match place {
+        Place::Every => &mut settings.every,
+        Place::Named(name) => settings.categories.entry(name.to_owned()).or_default(),
+        Place::RowOnly(name) => &mut settings.row_only.entry(name.to_owned()).or_default().switches,
+    };
+    match channel {
+        Some(channel) => drop(toggles.channels.insert(channel, is_on)),
+        None => toggles.all = Some(is_on),
+    }
+}
+
+/// Returns a copy without the other workspaces, of which there may be many.
+fn levels_of(switch: Switch<'_>, preferences: &Preferences) -> Preferences {
+    let workspace = switch.workspace.and_then(|id| preferences.workspaces.get_key_value(id));
+    let workspaces = workspace.map(|(id, settings)| (id.clone(), settings.clone())).into_iter().collect();
+    Preferences { general: preferences.general.clone(), workspaces, consents: Vec::new() }
+}
+
+fn outranks(opt_in: Switch<'_>, opt_outs: &Preferences, classes: &impl ClassOf) -> bool {
+    let mut with_opt_in = levels_of(opt_in, opt_outs);
+    set(&mut with_opt_in, opt_in);
+    turns_on(opt_outs, &with_opt_in, opt_in, classes)
+}
+
+/// Whether some email or message to a phone that `scope` covers is off in `before`, but not in `after`.
+fn turns_on(before: &Preferences, after: &Preferences, scope: Switch<'_>, classes: &impl ClassOf) -> bool {
+    let levels = [before, after].into_iter().flat_map(|side| [side.level(scope.workspace), Some(&side.general)]);
+    let names = levels.flatten().flat_map(|level| {
+        let unaffected = level.row_only.values().flat_map(|row| row.unaffected.iter().flatten());
+        level.categories.keys().chain(level.row_only.keys()).chain(unaffected)
+    });
+    let named = names.map(|category| (classes.class_of(category), category.as_str()));
+    // The empty name stands for the categories that no setting names.
+    let kinds = named.flat_map(|(class, category)| [(class, category), (class, "")]).chain([("", "")]);
+    let is_covered =
+        |(class, category): &(&str, &str)| scope.place.name().is_none_or(|name| name == *class || name == *category);
+    BTreeSet::from_iter(kinds.filter(is_covered)).into_iter().any(|(class, category)| {
+        let kind = MessageKind { class, category, brand: scope.workspace };
+        ChannelKind::matching(|channel| channel == ChannelKind::Email || channel.uses_phone())
+            .any(|channel| is_off(before, kind, channel) && !is_off(after, kind, channel))
+    })
+}
+
+/// Whether the person's own settings turn the messages off.
+fn is_off(preferences: &Preferences, kind: MessageKind<'_>, channel: ChannelKind) -> bool {
+    let tenant_defaults = TenantDefaults { workspace: Some(&Settings::default()), ..TenantDefaults::default() };
+    let class_defaults = &ChannelToggles::default();
+    let decision =
+        Precedence { kind, is_required: false, preferences, tenant_defaults, class_defaults }.decide(channel);
+    !decision.is_on && matches!(decision.level, Level::Workspace | Level::General)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
+    use super::*;
+
+    const NAMES: [&str; 6] = ["marketing", "news", "tips", "other", "unlisted", "unlisted class"];
+    const WORKSPACES: [Option<&str>; 3] = [None, Some("a"), Some("b")];
+
+    struct Classes;
+
+    impl ClassOf for Classes {
+        fn class_of<'a>(&'a self, name: &'a str) -> &'a str {
+            if matches!(name, "news" | "tips" | "unlisted") { "marketing" } else { name }
+        }
+    }
+
+    fn any_switches(count: usize) -> impl Strategy<Value = Vec<Switch<'static>>> {
+        let named = NAMES[..4].iter().flat_map(|name| [Place::Named(name), Place::RowOnly(name)]);
+        let places = select(Vec::from_iter(named.chain([Place::Every])));
+        let channels = select(vec![None, Some(ChannelKind::Email), Some(ChannelKind::Sms)]);
+        let switch = (select(&WORKSPACES[..2]), places, channels, any::<bool>())
+            .prop_map(|(workspace, place, channel, is_on)| Switch { workspace, place, channel, is_on });
+        prop::collection::vec(switch, 0..count)
+    }
+
+    fn with(mut preferences: Preferences, switches: &[Switch<'_>]) -> Preferences {
+        switches.iter().for_each(|switch| set(&mut preferences, *switch));
+        preferences
+    }
+
+    /// Says for every kind of message whether it is off.
+    fn decisions(preferences: &Preferences) -> Vec<bool> {
+        let kinds = NAMES.into_iter().flat_map(|category| {
+            WORKSPACES.map(|brand| MessageKind { class: Classes.class_of(category), category, brand })
+        });
+        let channels = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::WhatsApp];
+        kinds.flat_map(|kind| channels.map(|channel| is_off(preferences, kind, channel))).collect()
+    }
+
+    fn after_deletion(preferences: &Preferences) -> Exceptions {
+        let mut exceptions = Exceptions::default();
+        exceptions.add_opt_ins(preferences);
+        exceptions.rebase(preferences, &Classes);
+        exceptions
+    }
+
+    proptest! {
+            #[test]
+            fn a_deletion_changes_nothing_at_the_address(own in any_switches(8)) {
+                let own = with(Preferences::default(), &own);
+                let (exceptions, kept) = (after_deletion(&own), own.clone().into_opt_outs());
+                prop_assert_eq!(exceptions.later_opt_outs(&kept), None);
+                prop_assert_eq!(exceptions.is_empty(), decisions(&kept) == decisions(&own));
+                prop_assert_eq!(decisions(&exceptions.apply_to(kept)), decisions(&own));
+            }
+
+            #[test]
+            fn a_later_opt_out_applies_in_full_and_turns_nothing_on(own in any_switches(8), later in any_switches(3)) {
+                let own = with(Preferences::default(), &own);
+                let later = Vec::from_iter(later.into_iter().map(|switch| Switch { is_on: false, ..switch }));
+                let (mut exceptions, stated) = (after_deletion(&own), with(Preferences::default(), &later));
+                exceptions.yield_to(&stated, &Classes);
+                let at_address = decisions(&exceptions.apply_to(with(own.clone().into_opt_outs(), &later)));
+                for earlier in [decisions(&stated), decisions(&own)] {
+        prop_assert!(earlier.iter().zip(&at_address).all(|(was_off, is_off)| *is_off || !was_off));
+    }
+            }
+        }
+}
