@@ -91,7 +91,7 @@ pub async fn check_file<T: Target, E>(
 /// Returns what becomes of a row with this consent. Leaving a person out of a topic costs them its messages, but without
 /// a profile they get no login codes either. So a profile is left out only if the column's name says what it is about.
 fn consent_effect<T: Target>(column: ColumnFacts, consent: Consent) -> Effect {
-    let may_be_opt_out = if T::STORES_OPT_OUTS { column.is_certain } else { column.is_about_consent };
+    let may_be_opt_out = if T::STORES_OPT_OUTS { column.is_certain } else { column.may_be_opt_out(Consent::Unknown) };
     match consent {
         Consent::Subscribed | Consent::Neutral => Effect::Import,
         Consent::Unanswered if T::STORES_OPT_OUTS || !column.may_be_opt_out(consent) => Effect::Import,

@@ -22,8 +22,8 @@ use self::answers::{ANY, ValueName};
 use self::names::{ColumnKind, Format};
 pub use self::survey::{ColumnFacts, ConsentSurvey, ConsentValue, Effect};
 use self::vocabulary::{
-    ACTIVE_STATUSES, AGREEMENTS, BUSINESS_STATUSES, DOUBTFUL_STATUSES, NEUTRAL_STATUSES, OPT_INS, OPT_OUTS, TICKS,
-    WITHDRAWALS,
+    ACTIVE_STATUSES, AGREEMENTS, BUSINESS_STATUSES, DOUBTFUL_STATUSES, GONE, NEUTRAL_STATUSES, OPT_INS, OPT_OUTS,
+    TICKS, WITHDRAWALS,
 };
 use crate::columns::Header;
 use crate::item::Row;
@@ -216,6 +216,10 @@ impl ConsentColumn {
         if OPT_OUTS.contains(&key) || OPT_INS.contains(&key) {
             return subscribed_if(OPT_INS.contains(&key));
         }
+        if format == Format::Exclusion {
+            let is_marked = read_flag_or_time(cell) == Some(true) || GONE.contains(&key);
+            return if is_marked { Consent::Unknown } else { Consent::Neutral };
+        }
         if self.kind.needs_evidence && !self.is_unclear_flag(cell) {
             return if DOUBTFUL_STATUSES.contains(&key) { Consent::Unknown } else { Consent::Neutral };
         }
@@ -228,7 +232,9 @@ impl ConsentColumn {
             Format::OptIn | Format::Status | Format::UnclearWish | Format::UnclearFlag | Format::Tags if is_neutral => {
                 Consent::Neutral
             }
-            Format::Status | Format::UnclearWish | Format::UnclearFlag | Format::Tags => Consent::Unknown,
+            Format::Status | Format::UnclearWish | Format::UnclearFlag | Format::Exclusion | Format::Tags => {
+                Consent::Unknown
+            }
             Format::BounceReason if key.is_empty() || key == "none" => Consent::Neutral,
             Format::BounceReason => Consent::Bounced,
             Format::OptIn => read_agreement(cell).map_or(Consent::Unknown, subscribed_if),

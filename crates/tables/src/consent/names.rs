@@ -6,8 +6,8 @@ use belfry_domain::ChannelKind;
 
 use super::Consent;
 use super::vocabulary::{
-    CONTACT, DETAILS, FACTS, FILLERS, FORMER, MARKETING, MESSAGES, OTHER_SUBJECTS, PERMISSIONS, REFUSALS, TAG_COLUMNS,
-    Words,
+    CONTACT, DETAILS, FACTS, FILLERS, FORMER, GONE, MARKETING, MESSAGES, OTHER_SUBJECTS, PERMISSIONS, REFUSALS,
+    TAG_COLUMNS, Words,
 };
 
 /// A name that is understood is a prefix, a stem and a suffix, as in `Has Opted Out Of Email`.
@@ -37,6 +37,11 @@ const CERTAIN_HINTS: Words = Words(
 const HINTS: Words =
     Words("subscri unsub newsletter marketing donot nomail noemail complained hardbounce bounced werbung");
 
+/// The last letter of an abbreviation: do not disturb, email, mail, solicit or text.
+const DO_NOT_VERBS: Words = Words("d e m s t");
+/// Words for the row's own person, as in `Donor deceased`.
+const PERSON: Words = Words("contact customer client member donor constituent patient person status");
+
 /// How the cells of a column state consent, apart from words such as `unsubscribed`, which any column can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
@@ -56,6 +61,8 @@ pub(super) enum Format {
     UnclearWish,
     /// The name mentions messages, as in `Emails paused`. It is about consent if every value is a yes or no.
     UnclearFlag,
+    /// The name says nothing of messages, but marks people to leave out, as `Deceased` does. Only a yes is unclear.
+    Exclusion,
     /// Several values in one cell.
     Tags,
 }
@@ -101,7 +108,8 @@ impl ColumnKind {
         } else if STATUS_NAMES.contains(&key) {
             Some(status)
         } else {
-            let format = if words.has(TAG_COLUMNS) { Format::Tags } else { flag_format.unwrap_or(Format::Status) };
+            let other_format = if words.is_exclusion() { Format::Exclusion } else { Format::Status };
+            let format = if words.has(TAG_COLUMNS) { Format::Tags } else { flag_format.unwrap_or(other_format) };
             (!words.has(FORMER) && !key.is_empty()).then_some(Self { format, needs_evidence: true, ..status })
         }
     }
@@ -151,6 +159,16 @@ impl NameWords {
     fn is_detail(&self) -> bool {
         // In `Opt out of campaign`, the last word is an object.
         !self.contains("of") && !self.contains("from") && self.0.last().is_some_and(|word| DETAILS.contains(word))
+    }
+
+    /// Whether the name only says that the person is gone, or shortens a "do not", as `DNE` does. `Spouse deceased` is
+    /// about someone else.
+    fn is_exclusion(&self) -> bool {
+        let marks =
+            |word: &str| GONE.contains(word) || word.strip_prefix("dn").is_some_and(|verb| DO_NOT_VERBS.contains(verb));
+        let is_filler = |word: &str| FILLERS.contains(word) || TIME_SUFFIXES.contains(word) || PERSON.contains(word);
+        let rest = String::from_iter(self.0.iter().map(String::as_str).filter(|word| !is_filler(word)));
+        marks(&rest) || marks(&self.0.concat())
     }
 
     fn has_certain_hint(&self) -> bool {

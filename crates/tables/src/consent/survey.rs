@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::answers::{ANY, Answer, EMPTY, ValueName};
 use super::names::{Format, STATUS_NAMES};
 use super::vocabulary::{ACTIVE_STATUSES, BUSINESS_STATUSES, DELIVERY_FAILURES, TICKS};
-use super::{Consent, ConsentColumn, is_blank, read_agreement};
+use super::{Consent, ConsentColumn, is_blank, read_agreement, read_flag};
 use crate::columns::MAX_COLUMNS;
 use crate::item::Row;
 use crate::options::Options;
@@ -80,6 +80,8 @@ pub struct ColumnFacts {
     pub is_uniform: bool,
     /// Whether only its values made the column count.
     pub is_found_by_values: bool,
+    /// Whether it marks people to leave out, as `Deceased` does. It says nothing about the others.
+    pub has_exclusions: bool,
 }
 
 impl ColumnFacts {
@@ -87,7 +89,7 @@ impl ColumnFacts {
     #[must_use]
     pub const fn may_be_opt_out(self, consent: Consent) -> bool {
         match consent {
-            Consent::Unknown => self.is_about_consent,
+            Consent::Unknown => self.is_about_consent || self.has_exclusions,
             // Only in a column of checkboxes is an empty cell the way to say no.
             Consent::Unanswered => self.is_about_consent && self.has_subscribers && !self.has_refusals,
             _ => false,
@@ -246,7 +248,8 @@ impl ColumnCounts {
         let format = column.kind.format;
         let is_flag = column.is_unclear_flag(cell);
         let says_nothing = column.needs_evidence() && meaning == Consent::Neutral && !is_flag;
-        let name = if says_nothing && !is_blank(cell) { ValueName::other() } else { ValueName::of(cell) };
+        let is_listed = is_blank(cell) || (format == Format::Exclusion && read_flag(cell).is_some());
+        let name = if says_nothing && !is_listed { ValueName::other() } else { ValueName::of(cell) };
         if !name.is_empty() {
             *self.has_only_flags.get_or_insert(true) &= is_flag;
         }
@@ -258,6 +261,7 @@ impl ColumnCounts {
             }
         } else {
             self.has_evidence = self.has_evidence || column.is_evidence(cell);
+            self.facts.has_exclusions |= format == Format::Exclusion && column.read_known(cell) == Consent::Unknown;
             self.has_business_status |= BUSINESS_STATUSES.contains(&name.key);
             self.has_delivery_failure |= DELIVERY_FAILURES.contains(&name.key);
             // Until the user answers, an empty cell beside nothing but yes may be the no of a checkbox.
@@ -281,7 +285,10 @@ impl ColumnCounts {
     }
 
     fn is_relevant(&self) -> bool {
-        !self.facts.is_found_by_values || self.has_evidence || self.has_only_flags == Some(true)
+        !self.facts.is_found_by_values
+            || self.has_evidence
+            || self.facts.has_exclusions
+            || self.has_only_flags == Some(true)
     }
 
     /// Corrects the meaning of one cell by what the other cells show.

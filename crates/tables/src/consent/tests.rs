@@ -164,6 +164,10 @@ fn consent_is_found_by_the_words_of_a_name_and_by_values() {
         ("Keep me from marketing/Opt out of email campaign/No calls or marketing/Not contacted", "1/0", "-? -?"),
         ("Wants the monthly newsletter/cf_unsub/Happy to hear by email or text", "x/", "-? -?"),
         ("Remove me/Keep me off your list/Remove from list/Stop/Suppress", "yes/no", "-? -?"),
+        ("Deceased/DNE/is_deceased/Donor Deceased?/Gone away/DNM flag/Verstorben/D.N.E.", "yes/no/", "-? + +"),
+        ("Date of death/Deceased date/Died on", "2024-03-12/", "-? +"),
+        ("Spouse deceased/Deadline/DNA/DNF", "yes/no", "+ +"),
+        ("DNS", "ns1.example.com/no", "+ +"),
         ("About me", "Likes chess/no", "+ +"),
         ("Waiting list/No", "1/0", "+ +"),
         ("Consent", "/x", "-? +"),
@@ -195,6 +199,9 @@ fn consent_is_found_by_the_words_of_a_name_and_by_values() {
     }
     assert_eq!(wrong, []);
     assert_eq!(outcomes(&column("Utskick", &["Utskick", "utskick:ja=subscribed"]).unwrap(), "ja/nej"), "+ -?");
+    for (answer, expected) in [("dne:yes=unsubscribed", "- + +"), ("dne:yes=subscribed", "+ + +")] {
+        assert_eq!(outcomes(&column("DNE", &[answer]).unwrap(), "yes/no/"), expected);
+    }
 }
 
 #[test]

@@ -84,3 +84,8 @@ pub(super) const OTHER_SUBJECTS: Words =
 pub(super) const FORMER: Words = Words("previous former old");
 /// Names of columns whose cells list several values.
 pub(super) const TAG_COLUMNS: Words = Words("tags labels groups lists segments categories");
+/// Names of columns that mark a person whom no message should or can reach any more.
+pub(super) const GONE: Words = Words(
+    "deceased dead died death passedaway goneaway verstorben sterbedatum avliden overleden décédé décédée décès \
+     fallecido deceduto falecido",
+);
