@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use belfry_core::category::{Categories, Category};
 use belfry_core::message::locale::{INVALID_TAG_MESSAGE, is_language_tag};
+use belfry_core::platform::Platform;
 use belfry_core::policy::Policy;
+use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::engagement::{Track, Tracked};
@@ -96,6 +98,15 @@ pub struct Catalog {
 }
 
 impl Catalog {
+    pub(crate) async fn load(
+        platform: &Platform,
+        defaults: &DefaultsSource,
+        owner: &Owner,
+    ) -> Result<Self, StoreError> {
+        let categories = defaults.load(owner, None).await?.categories.unwrap_or_default();
+        Ok(Self { policy: (platform.policy)(), categories })
+    }
+
     /// Returns the class of a category or class. Deleted categories count, because their opt-outs remain.
     ///
     /// # Errors
@@ -177,8 +188,7 @@ impl Directory {
     /// # Errors
     /// [`StoreError`].
     pub async fn catalog(&self, owner: &Owner) -> Result<Catalog, StoreError> {
-        let categories = self.defaults.load(owner, None).await?.categories.unwrap_or_default();
-        Ok(Catalog { policy: (self.platform.policy)(), categories })
+        Catalog::load(&self.platform, &self.defaults, owner).await
     }
 }
 

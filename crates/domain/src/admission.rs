@@ -17,7 +17,7 @@ use crate::notification::Notification;
 use crate::outcome::{Reason, ReasonCode};
 use crate::pause::{self, Pause};
 use crate::precedence::{Level, Precedence, TenantDefaults};
-use crate::preferences::{ChannelToggles, Preferences};
+use crate::preferences::{ChannelToggles, ConsentRecord, Preferences};
 use crate::quiet_hours::QuietHours;
 use crate::subject::CallSubject;
 use crate::suppression::{self, Suppression};
@@ -109,20 +109,24 @@ impl HolderConsent {
     #[must_use]
     pub fn has_opted_out(&self, rules: Precedence<'_>, subject: &CallSubject<'_>, now: UnixMs) -> bool {
         let decision = Precedence { preferences: &self.preferences, ..rules }.decide(subject.channel);
+        let is_off = !decision.is_on && matches!(decision.level, Level::Workspace | Level::General);
+        // A general consent leaves an opt-out in a workspace, which has a page of its own.
+        let is_in_workspace = decision.level == Level::Workspace && rules.tenant_defaults.workspace.is_some();
+        let consents = || self.consents_at_address(subject);
+        let is_waived = |unsubscribe: &Suppression| consents().any(|consent| consent.at >= unsubscribe.since);
         self.is_blocked
-            || (!decision.is_on && matches!(decision.level, Level::Workspace | Level::General))
-            || self.unsubscribes.iter().any(|entry| entry.blocks(subject, now) && !self.is_waived(entry, subject))
+            || (is_off && !consents().any(|consent| consent.brand.is_some() || !is_in_workspace))
+            || self.unsubscribes.iter().any(|entry| entry.blocks(subject, now) && !is_waived(entry))
     }
 
-    /// Whether someone at the address has asked for the message since its former holder unsubscribed.
-    fn is_waived(&self, unsubscribe: &Suppression, subject: &CallSubject<'_>) -> bool {
-        self.is_former
-            && self.preferences.consents.iter().any(|consent| {
-                consent.at >= unsubscribe.since
-                    && consent.category == subject.category
-                    && consent.channel == subject.channel
-                    && consent.brand.as_deref().is_none_or(|brand| subject.brand == Some(brand))
-            })
+    /// Returns the consents to the message that were given at a former holder's address.
+    fn consents_at_address(&self, subject: &CallSubject<'_>) -> impl Iterator<Item = &ConsentRecord> {
+        self.preferences.consents.iter().filter(|consent| {
+            self.is_former
+                && consent.category == subject.category
+                && consent.channel == subject.channel
+                && consent.brand.as_deref().is_none_or(|brand| subject.brand == Some(brand))
+        })
     }
 }
 

@@ -275,17 +275,6 @@ impl Preferences {
         self.clone().into_opt_outs() != Self::default()
     }
 
-    /// Keeps only the settings that turn messages on or off.
-    #[must_use]
-    pub fn into_switches(mut self) -> Self {
-        for settings in self.workspaces.values_mut().chain([&mut self.general]) {
-            settings.frequency.clear();
-            settings.quiet_hours = None;
-        }
-        self.workspaces.retain(|_, settings| !settings.is_empty());
-        Self { consents: Vec::new(), ..self }
-    }
-
     pub fn record_consent(&mut self, consent: ConsentRecord) {
         self.consents.push(consent);
         self.consents.drain(..self.consents.len().saturating_sub(MAX_CONSENTS));

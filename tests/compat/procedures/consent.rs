@@ -32,7 +32,9 @@ fn use_marketing(api: &Api) {
     let request =
         json!({"class": "marketing", "to": {"email": "xi@example.com"}, "content": {"subject": "a", "text": "b"}});
     api.with_idempotency_key("consent").call("POST /v1/notifications", request);
-    api.call("PUT /v1/recipients/left", json!({"email": "left@example.com"}));
+    for id in ["left", "excepted", "deleted"] {
+        api.call(&format!("PUT /v1/recipients/{id}"), json!({"email": format!("{id}@example.com")}));
+    }
     api.call("PUT /v1/preferences/left", json!({"every": {"sms": false}}));
 }
 
@@ -44,10 +46,13 @@ fn opt_out(api: &Api) {
         api.call(&format!("PUT /v1/preferences/{recipient}"), json!({"categories": {"tips": {"email": true}}}));
         switch_marketing(api, recipient, "all", false);
     }
-    for recipient in ["switched-erased", "refused-erased", "left"] {
+    let with_exception = json!({"every": {"all": false}, "categories": {"tips": {"email": true}}});
+    api.call("PUT /v1/preferences/excepted", with_exception);
+    api.call("DELETE /v1/recipients/deleted", Value::Null);
+    for recipient in ["switched-erased", "refused-erased", "left", "excepted"] {
         while api.call("POST /v1/erasures", json!({"recipient": recipient}))["done"] == false {}
     }
-    api.call("PATCH /v1/preferences/left", json!({"categories": {"tips": {"email": false}}}));
+    switch_tips(api, "left", false);
     api.call("PUT /v1/recipients/moved", json!({"email": "old@example.com"}));
     api.call("POST /v1/suppressions", json!({"channel": "email", "address": "old@example.com", "kind": "unsubscribe"}));
     api.call("PUT /v1/recipients/moved", json!({"email": "new@example.com"}));
@@ -61,18 +66,28 @@ fn assert_receives(api: &Api, recipients: &[&str], gets_tips: bool) {
     }
 }
 
-fn assert_former_address_follows_its_holder(api: &Api) {
-    let tip = json!({"category": "tips", "to": {"email": "left@example.com"}, "channels": ["email"],
+fn switch_tips(api: &Api, recipient: &str, is_on: bool) {
+    api.call(&format!("PATCH /v1/preferences/{recipient}"), json!({"categories": {"tips": {"email": is_on}}}));
+}
+
+/// `step` makes the request a new one.
+fn address_gets_tips(api: &Api, recipient: &str, step: &str) -> bool {
+    let tip = json!({"category": "tips", "to": {"email": format!("{recipient}@example.com")}, "channels": ["email"],
         "content": {"subject": "a", "text": "b"}});
-    let is_stopped =
-        |key| api.with_idempotency_key(key).call("POST /v1/notifications", tip.clone())["state"] == "suppressed";
-    assert!(is_stopped("before-opt-in"));
-    api.call("PATCH /v1/preferences/left", json!({"categories": {"tips": {"email": true}}}));
-    assert!(!is_stopped("after-opt-in"));
+    api.with_idempotency_key(&format!("{recipient}-{step}")).call("POST /v1/notifications", tip)["state"]
+        != "suppressed"
+}
+
+fn assert_former_addresses_follow_their_holders(api: &Api, recipients: &[(&str, bool)]) {
+    for (recipient, gets_tips) in recipients {
+        assert_eq!(address_gets_tips(api, recipient, "before"), *gets_tips, "{recipient}");
+        switch_tips(api, recipient, !gets_tips);
+        assert_eq!(address_gets_tips(api, recipient, "after"), !gets_tips, "{recipient}");
+    }
 }
 
 fn assert_kept(api: &Api) {
-    assert_former_address_follows_its_holder(api);
+    assert_former_addresses_follow_their_holders(api, &[("left", false), ("excepted", true), ("deleted", true)]);
     assert_receives(api, &["switched", "switched-erased"], true);
     assert_receives(api, &["refused", "refused-erased", "moved"], false);
     assert_eq!(switch_marketing(api, "refused", "all", true), json!({"tips": {"email": true}}));
@@ -134,9 +149,12 @@ fn across_a_rollback() {
     // Both rewrite the record that names the former address.
     api.call("PUT /v1/recipients/left/block", json!({"reason": "Fraud"}));
     api.call("DELETE /v1/recipients/left/block", Value::Null);
+    // These write only the id's own record.
+    switch_tips(&api, "left", true);
+    api.call("PATCH /v1/preferences/excepted", json!({"categories": {"marketing": {"email": false}}}));
 
     installation.program = None;
     let api = installation.restart();
     assert_receives(&api, &["refused-erased", "moved"], false);
-    assert_former_address_follows_its_holder(&api);
+    assert_former_addresses_follow_their_holders(&api, &[("left", true), ("excepted", false), ("deleted", true)]);
 }

@@ -38,7 +38,11 @@ const KINDS: &[(Backup, &str, &str)] = &[
          keyages pauses SupportAccess",
     ),
     (Mirrored, "Collapse versions", "groups grouped"),
-    (Logged, "Deletions of recipients and addresses, and the order of STOP and START", "Removals Alias NewestReply"),
+    (
+        Logged,
+        "Deletions of recipients and addresses, and the order of STOP and START",
+        "Removals RecentAddresses Alias NewestReply",
+    ),
     (NotCopied, "Notifications", "FixedBadge SharedMessage UsedReceiptToken AppliedEvent n z"),
     (NotCopied, "Broadcasts", "BadRows SendTimes StoredFingerprint StoredNotes bro brs brw walks"),
     (NotCopied, "Login codes", "LoginCodeState"),

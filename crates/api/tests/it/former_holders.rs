@@ -1,5 +1,7 @@
 //! What a deleted or erased recipient's opt-outs do to messages that name only one of their addresses.
 
+use std::time::Duration;
+
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -8,8 +10,18 @@ use crate::json_variants::stored_inputs;
 use crate::recipient_pages::visit;
 use crate::test_tracker::Tracker;
 
+const DAY: Duration = Duration::from_secs(24 * 3_600);
+
 async fn erase(tracker: &Tracker, recipient: &str) {
     while tracker.ok("POST /v1/erasures", json!({"recipient": recipient})).await.json()["done"] == false {}
+}
+
+async fn remove_ann(tracker: &Tracker, is_erasure: bool) {
+    if is_erasure {
+        erase(tracker, "ann").await;
+    } else {
+        tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
+    }
 }
 
 async fn erase_address(tracker: &Tracker, address: &str) {
@@ -153,8 +165,8 @@ async fn an_opt_in_on_the_page_of_an_address_lifts_nothing_for_the_id_or_its_oth
         assert!(!is_sent(&tracker, work.clone()).await, "{is_unsubscribe}");
         assert!(!is_sent(&tracker, to_ann(work)).await, "{is_unsubscribe}");
 
-        // The opt-in outlasts other changes, but not a new opt-out, even a less specific one.
-        tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"email": true}}})).await;
+        // The opt-in outlasts other changes, but not an opt-out that covers it, even a less specific one.
+        tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"email": false}}})).await;
         assert!(is_sent(&tracker, home.clone()).await, "{is_unsubscribe}");
         tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"mentions": {"all": false}}})).await;
         assert!(!is_sent(&tracker, home).await, "{is_unsubscribe}");
@@ -162,16 +174,28 @@ async fn an_opt_in_on_the_page_of_an_address_lifts_nothing_for_the_id_or_its_oth
 }
 
 #[tokio::test]
-async fn the_exceptions_to_an_opt_out_stay_with_it_until_the_person_is_erased() {
-    let tracker = Tracker::new().await;
-    let [mentions, comments] = ["mentions", "comments"].map(|name| email_of_category(name, "ann@example.com"));
-    let are_sent = async || [is_sent(&tracker, mentions.clone()).await, is_sent(&tracker, comments.clone()).await];
-    let preferences = json!({"every": {"all": false}, "categories": {"mentions": {"email": true}}});
-    tracker.ok("PUT /v1/preferences/ann", preferences).await;
-    erase_address(&tracker, "ann@example.com").await;
-    assert_eq!(are_sent().await, [true, false]);
-    erase(&tracker, "ann").await;
-    assert_eq!(are_sent().await, [false, false]);
+async fn the_exceptions_to_an_opt_out_stay_at_the_address_until_an_opt_out_covers_them() {
+    let opt_ins = [json!({"email": true}), json!({"all": true})];
+    let opt_outs = [json!({"every": {"all": false}}), json!({"categories": {"marketing": {"all": false}}})];
+    for (is_erasure, (opt_in, opt_out)) in [false, true].into_iter().zip(opt_ins.iter().zip(&opt_outs)) {
+        let tracker = Tracker::new().await;
+        let [mentions, comments] = ["mentions", "comments"].map(|name| email_of_category(name, "ann@example.com"));
+        let after = async |change: &Value| {
+            tracker.ok("PATCH /v1/preferences/ann", change.clone()).await;
+            [is_sent(&tracker, mentions.clone()).await, is_sent(&tracker, comments.clone()).await]
+        };
+        after(opt_out).await;
+        assert_eq!(after(&json!({"categories": {"mentions": opt_in}})).await, [true, false]);
+        remove_ann(&tracker, is_erasure).await;
+        assert!(is_sent(&tracker, mentions.clone()).await, "{opt_out}");
+        assert!(!is_sent(&tracker, to_ann(mentions.clone())).await, "the id keeps only the opt-out");
+
+        assert_eq!(after(&json!({"every": {"sms": false}})).await, [true, false], "{opt_out}");
+        assert_eq!(after(&json!({"categories": {"comments": {"all": false}}})).await, [true, false], "{opt_out}");
+        remove_ann(&tracker, is_erasure).await;
+        assert!(is_sent(&tracker, mentions.clone()).await, "{opt_out}");
+        assert_eq!(after(opt_out).await, [false, false], "{opt_out}");
+    }
 }
 
 #[tokio::test]
@@ -210,19 +234,67 @@ async fn a_full_address_forgets_its_oldest_former_holder_who_is_not_blocked() {
 }
 
 #[tokio::test]
-async fn the_addresses_are_forgotten_with_the_last_opt_out_or_block() {
+async fn the_addresses_are_forgotten_180_days_after_the_last_opt_out_or_block() {
     let lifts = ["DELETE /v1/preferences/ann", "DELETE /v1/recipients/ann/block"];
     for [first, second] in [lifts, [lifts[1], lifts[0]]] {
         let tracker = Tracker::new().await;
+        let is_reached = async || is_sent(&tracker, email("marketing", "ann@example.com")).await;
         tracker.ok("PATCH /v1/recipients/ann", json!({"phone": "+46701234567"})).await;
         opt_out(&tracker, "ann").await;
         tracker.ok("PUT /v1/recipients/ann/block", json!({"reason": "Fraud"})).await;
         erase(&tracker, "ann").await;
+        tracker.app.clock.advance(DAY * 200);
         tracker.ok(first, Value::Null).await;
-        assert!(!is_sent(&tracker, email("marketing", "ann@example.com")).await, "{first}");
+        assert!(!is_reached().await, "{first}");
         tracker.ok(second, Value::Null).await;
         assert_eq!(preference_record_count(&tracker), 0, "{second}");
+
+        for (days, is_forgotten) in [(179, false), (179, false), (181, true)] {
+            tracker.app.clock.advance(DAY * days);
+            assert!(is_reached().await);
+            opt_out(&tracker, "ann").await;
+            assert_eq!(is_reached().await, is_forgotten, "{days}");
+            tracker.ok(lifts[0], Value::Null).await;
+        }
     }
+}
+
+#[tokio::test]
+async fn a_first_opt_out_reaches_the_addresses_of_a_deleted_recipient_but_not_of_an_erased_one() {
+    for way in ["switch", "block", "unsubscribe"] {
+        for is_erasure in [false, true] {
+            let tracker = Tracker::new().await;
+            let page = page_of(&tracker, to_ann(email("marketing", "work@example.com"))).await;
+            remove_ann(&tracker, false).await;
+            if is_erasure {
+                erase(&tracker, "ann").await;
+            }
+            assert_eq!(preference_record_count(&tracker), 0);
+            match way {
+                "switch" => opt_out(&tracker, "ann").await,
+                "block" => drop(tracker.ok("PUT /v1/recipients/ann/block", json!({"reason": "Fraud"})).await),
+                _ => drop(visit(&tracker.app, Method::POST, &page, Some("List-Unsubscribe=One-Click")).await),
+            }
+            assert_eq!(is_sent(&tracker, email("marketing", "ann@example.com")).await, is_erasure, "{way}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_seventeenth_former_address_takes_the_place_of_the_oldest() {
+    let tracker = Tracker::new().await;
+    opt_out(&tracker, "ann").await;
+    for number in 1..=17 {
+        tracker.ok("PUT /v1/recipients/ann", json!({"email": format!("{number}@example.com")})).await;
+        tracker.app.clock.advance(DAY);
+        remove_ann(&tracker, false).await;
+    }
+    opt_out(&tracker, "ann").await;
+    for number in 1..=17 {
+        assert_eq!(is_sent(&tracker, email("marketing", &format!("{number}@example.com"))).await, number == 1);
+    }
+    tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
+    assert_eq!(preference_record_count(&tracker), 0);
 }
 
 /// Lets this many more writes of preference records succeed.
@@ -265,7 +337,7 @@ async fn an_unsubscribe_after_an_opt_in_at_the_address_applies_there() {
     let address_page = page_of(&tracker, home.clone()).await;
     let own_page = page_of(&tracker, to_ann(work)).await;
     let post = async |page: &str, form: &str| {
-        tracker.app.clock.advance(std::time::Duration::from_secs(1));
+        tracker.app.clock.advance(Duration::from_secs(1));
         visit(&tracker.app, Method::POST, page, Some(form)).await;
         is_sent(&tracker, home.clone()).await
     };
@@ -282,11 +354,7 @@ async fn an_unsubscribe_of_the_address_follows_its_holder_out_of_a_deletion_and_
         let [home, work] = ["ann@example.com", "work@example.com"].map(|to| email_of_category("mentions", to));
         let page = page_of(&tracker, home.clone()).await;
         visit(&tracker.app, Method::POST, &page, Some("List-Unsubscribe=One-Click")).await;
-        if is_erasure {
-            erase(&tracker, "ann").await;
-        } else {
-            tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
-        }
+        remove_ann(&tracker, is_erasure).await;
         assert!(!is_sent(&tracker, to_ann(work)).await, "{is_erasure}");
 
         tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"email": false}}})).await;

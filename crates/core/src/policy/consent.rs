@@ -8,7 +8,7 @@ use belfry_domain::suppression::{Inheritance, Suppression};
 use belfry_domain::{ChannelKind, Delivery, Key, Notification, Reason, UnixMs};
 
 use super::defaults::{DefaultsSource, LoadedDefaults};
-use super::holders::{HeldAddress, HolderSource};
+use super::holders::{HeldAddress, Holder, HolderSource};
 use super::retained::RetainedOptOuts;
 use crate::brand::DEFAULT_BRAND;
 use crate::crypto::secret::Secret;
@@ -205,35 +205,29 @@ async fn add_holders(
         }
     }
     let lookups = source.find_holders(&addresses).await;
-    let mut result_indexes = Vec::new();
+    let mut found = Vec::new();
     let mut holder_queries = Vec::new();
     for ((index, address), lookup) in indexes.into_iter().zip(addresses).zip(lookups) {
-        merge_result(&mut results[index], lookup, |_, ids| {
-            for id in ids {
+        merge_result(&mut results[index], lookup, |_, holders| {
+            for Holder { id, former } in holders {
                 let recipient = Some(RecipientRef { owner: address.owner.clone(), recipient: id });
                 let is_email = queries[index].is_email;
-                result_indexes.push(index);
+                found.push((index, former));
                 holder_queries.push(ConsentQuery { recipient, is_email, ..ConsentQuery::default() });
             }
         });
     }
-    for (batch, indexes) in holder_queries.chunks_mut(MAX_BATCH_ITEMS).zip(result_indexes.chunks(MAX_BATCH_ITEMS)) {
-        let holders = load_own_consent(sources, batch).await;
-        for ((holder, query), index) in holders.into_iter().zip(&*batch).zip(indexes) {
-            let is_former =
-                query.recipient.as_ref().is_some_and(|holder| RetainedOptOuts::is_stand_in(&holder.recipient));
-            merge_result(
-                &mut results[*index],
-                holder,
-                |consent, Consent { is_blocked, preferences, suppressions, .. }| {
-                    consent.holders.push(HolderConsent {
-                        is_former,
-                        is_blocked,
-                        preferences,
-                        unsubscribes: suppressions,
-                    });
-                },
-            );
+    let mut found = found.into_iter();
+    for batch in holder_queries.chunks_mut(MAX_BATCH_ITEMS) {
+        for (holder, (index, former)) in load_own_consent(sources, batch).await.into_iter().zip(found.by_ref()) {
+            merge_result(&mut results[index], holder, |consent, own| {
+                consent.holders.push(HolderConsent {
+                    is_former: former.is_some(),
+                    is_blocked: own.is_blocked,
+                    preferences: former.map_or(own.preferences, |preferences| *preferences),
+                    unsubscribes: own.suppressions,
+                });
+            });
         }
     }
 }

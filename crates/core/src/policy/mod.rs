@@ -10,6 +10,7 @@ pub mod holders;
 pub mod integrations;
 pub mod overrides;
 pub mod phone_aliases;
+pub mod recent_addresses;
 pub mod recent_sends;
 pub mod regions;
 pub mod removals;

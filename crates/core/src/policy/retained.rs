@@ -2,14 +2,14 @@
 //! preference record, under a keyed hash of the recipient's id.
 
 use belfry_domain::preferences::Preferences;
-use belfry_domain::{UnixMs, hex};
+use belfry_domain::{Key, UnixMs, hex};
 
 use crate::crypto::secret::Secret;
 use crate::ports::deliveries::Owner;
 use crate::ports::preferences::{Block, PreferenceRecord, RecipientRef};
 
 /// Maximum length of each of a recipient's two lists of addresses.
-const MAX_HASHES: usize = 16;
+pub const MAX_HASHES: usize = 16;
 /// Marks a former address in the stored list. Version 0.7 keeps such an entry, and finds no unsubscribe for it.
 const FORMER_PREFIX: &str = "@";
 
@@ -47,24 +47,23 @@ impl RetainedOptOuts {
         RecipientRef { owner: owner.clone(), recipient: hash + "\t" }
     }
 
-    /// Returns a stand-in that shares the person's retained record, and has preferences of its own.
+    /// Returns a stand-in that shares the person's retained record. Its own record has the exceptions at the address.
     #[must_use]
     pub fn former_holder(owner: &Owner, person_hash: &str, address_hash: &str) -> RecipientRef {
         Self::location_of_hash(owner, format!("{person_hash}\t{address_hash}"))
     }
 
-    /// Whether the id is from [`Self::location_of_hash`].
-    #[must_use]
-    pub fn is_stand_in(id: &str) -> bool {
-        id.ends_with('\t')
-    }
-
+    /// The oldest makes room.
     pub fn add_hash(&mut self, added: &str) {
-        add_newest(&mut self.address_hashes, added);
+        self.address_hashes.retain(|hash| hash != added);
+        self.address_hashes.push(added.to_owned());
+        self.address_hashes.drain(..self.address_hashes.len().saturating_sub(MAX_HASHES));
     }
 
-    pub fn add_former_address(&mut self, added: &str) {
-        add_newest(&mut self.former_addresses, added);
+    /// Makes no room, because the oldest addresses must first stop listing the recipient.
+    pub fn add_former_addresses(&mut self, added: &[String]) {
+        self.former_addresses.retain(|hash| !added.contains(hash));
+        self.former_addresses.extend_from_slice(added);
     }
 
     #[must_use]
@@ -91,8 +90,45 @@ impl RetainedOptOuts {
     }
 }
 
-fn add_newest(hashes: &mut Vec<String>, added: &str) {
-    hashes.retain(|hash| hash != added);
-    hashes.push(added.to_owned());
-    hashes.drain(..hashes.len().saturating_sub(MAX_HASHES));
+/// Leads to a person's records without their id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Link {
+    /// See [`RetainedOptOuts::person_hash`].
+    pub person: String,
+    /// The key of their preferences is a plain hash of their id, so it is masked with a keyed one.
+    masked_key: Key,
+}
+
+impl Link {
+    #[must_use]
+    pub fn to(secret: &Secret, recipient: &RecipientRef) -> Self {
+        let person = RetainedOptOuts::person_hash(secret, recipient);
+        Self { masked_key: toggle_mask(secret, &recipient.owner, &person, recipient.preferences_key()), person }
+    }
+
+    #[must_use]
+    pub fn preferences_key(&self, secret: &Secret, owner: &Owner) -> Key {
+        toggle_mask(secret, owner, &self.person, self.masked_key)
+    }
+
+    /// Returns the links in an address's record.
+    #[must_use]
+    pub fn list(record: Option<&PreferenceRecord>) -> Vec<Self> {
+        let parse = |entry: &str| {
+            let (person, masked_key) = entry.split_once(':')?;
+            Some(Self { person: person.to_owned(), masked_key: masked_key.parse().ok()? })
+        };
+        record.iter().flat_map(|record| record.set_by.split_whitespace()).filter_map(parse).collect()
+    }
+
+    /// Returns the `set_by` of an address's record.
+    #[must_use]
+    pub fn join(links: &[Self]) -> String {
+        Vec::from_iter(links.iter().map(|link| format!("{}:{}", link.person, link.masked_key))).join(" ")
+    }
+}
+
+fn toggle_mask(secret: &Secret, owner: &Owner, person_hash: &str, key: Key) -> Key {
+    let mask = secret.hash(&["preferences key", &owner.environment, person_hash].map(str::as_bytes));
+    Key::from_bytes(std::array::from_fn(|index| key.as_bytes()[index] ^ mask[index]))
 }

@@ -15,13 +15,13 @@ impl PreferenceService {
         let since = self.get_block(recipient).await?.map_or_else(|| self.platform.clock.now(), |block| block.since);
         let block = Block { since, by: actor.to_owned(), reason: Some(reason.to_owned()) };
         self.update_retained(recipient, &|retained| retained.block = Some(block.clone())).await?;
+        self.settle_former_addresses(recipient).await?;
         Ok(block)
     }
 
     pub async fn unblock(&self, recipient: &RecipientRef) -> Result<()> {
-        let former_addresses = self.retained(recipient).await?.former_addresses;
         self.update_retained(recipient, &|retained| retained.block = None).await?;
-        self.settle_former_addresses(recipient, &former_addresses).await
+        self.settle_former_addresses(recipient).await.map(drop)
     }
 
     /// For an erasure, because a reason can describe the person.

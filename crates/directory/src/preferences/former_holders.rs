@@ -1,169 +1,185 @@
 //! A recipient's opt-outs and block still stop messages to an address alone after it was deleted or erased, while no other
-//! recipient has it. Three preference records describe such a *former holder*, all under keyed hashes:
+//! recipient has it. Two preference records link such a *former holder* and the address, under keyed hashes:
 //!
-//! - Their [`RetainedOptOuts`] have the block and the unsubscribes, and name the address.
-//! - The [stand-in](RetainedOptOuts::former_holder) has a copy of their switches for that address. Each change of their
-//!   preferences is also made there. A consent on the address's page is made only there, because it may be someone else's.
-//! - The address's record lists its former holders.
+//! - Their [`RetainedOptOuts`] name the address.
+//! - The address's record lists them, each as a [`Link`] to their own records.
 //!
-//! They are written in this order and removed in the reverse one, so that a repeat completes either.
+//! These are written in this order and removed in the reverse one, so that a repeat completes either. They have no
+//! expiry, so they exist only while the person has an opt-out or a block. [`RecentAddresses`] bridge the time between.
 
-use belfry_core::policy::retained::RetainedOptOuts;
+use belfry_core::policy::holders::Holder;
+use belfry_core::policy::recent_addresses::RecentAddresses;
+use belfry_core::policy::retained::{Link, MAX_HASHES, RetainedOptOuts};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::{Profile, ProfileSwap};
 use belfry_core::store_deadline;
-use belfry_domain::preferences::{ConsentRecord, Preferences};
+use belfry_domain::exceptions::Exceptions;
+use belfry_domain::preferences::Preferences;
 use belfry_request::{address, phone};
+use futures::future::{try_join, try_join_all};
 
 use super::{MAX_WRITE_ATTEMPTS, PreferenceScope, PreferenceService, Result, contention_error};
 use crate::recipients::guests::is_guest;
 use crate::recipients::holders::MAX_HOLDERS;
 
-/// Returns the hashes of the people in an address's record, oldest first.
-fn listed_people(record: Option<&PreferenceRecord>) -> Vec<String> {
-    record.iter().flat_map(|record| record.set_by.split_whitespace()).map(str::to_owned).collect()
+/// The former holders of one address, oldest first.
+pub(crate) struct FormerHolders {
+    address_hash: String,
+    links: Vec<Link>,
 }
 
 impl PreferenceService {
+    /// Call this before the profile is deleted. An erasure keeps no address for an opt-out that may never come.
+    pub(crate) async fn remember_addresses(&self, recipient: &RecipientRef, profile: &Profile) -> Result<()> {
+        self.add_recent_addresses(recipient, &self.address_hashes(profile)).await
+    }
+
+    pub async fn erase_recent_addresses(&self, recipient: &RecipientRef) -> Result<()> {
+        self.platform.vault.remove(self.recent_addresses_key(recipient)).await
+    }
+
     /// Call this before the profile's addresses are deleted or erased. Stores nothing for someone who has not opted out.
     pub async fn keep_opt_outs_at_addresses(&self, recipient: &RecipientRef, profile: &Profile) -> Result<()> {
         let id = recipient.recipient.clone();
         let removal = ProfileSwap { recipient: id, expected: profile.clone(), new: Profile::default() };
         self.carry_over_unsubscribes(&recipient.owner, &[removal]).await?;
-        let addresses = profile.email.iter().map(|mailbox| &mailbox.email).chain(&profile.phone);
-        let hashes = Vec::from_iter(addresses.map(|address| self.hash_address(&address.0)));
+        let hashes = self.address_hashes(profile);
         if !hashes.is_empty() && self.has_opt_outs(recipient).await? {
-            self.add_former_holder(recipient, &hashes).await?;
+            self.link(recipient, &hashes).await?;
+            self.settle_former_addresses(recipient).await?;
         }
         Ok(())
     }
 
-    /// Runs `opt_out` for someone who came through an email's link. Without a profile, nothing else connects their
-    /// preferences with the email's address.
-    pub(super) async fn opt_out_at_linked_address<T>(
-        &self,
-        scope: &PreferenceScope,
-        opt_out: impl Future<Output = Result<T>>,
-    ) -> Result<T> {
-        let (Some(recipient), Some(address)) = (scope.recipient_ref(), &scope.address) else { return opt_out.await };
+    /// Call this before storing an opt-out of someone who came through an email's link, because a repeat of the form then
+    /// does nothing. Without a profile, nothing else connects their preferences with the email's address.
+    pub(super) async fn link_address_of_page(&self, scope: &PreferenceScope) -> Result<()> {
+        let (Some(recipient), Some(address)) = (scope.recipient_ref(), &scope.address) else { return Ok(()) };
         if self.load_profile(scope).await?.email.is_some() {
-            return opt_out.await;
+            return Ok(());
         }
-        // First, because a repeat of the form does nothing once the opt-out is stored.
-        let hashes = [address.hash.clone()];
-        self.add_former_holder(&recipient, &hashes).await?;
-        let outcome = opt_out.await?;
-        // Until now there was no opt-out, so another change may have removed the address.
-        if !self.retained(&recipient).await?.former_addresses.contains(&address.hash) {
-            self.add_former_holder(&recipient, &hashes).await?;
-        }
-        Ok(outcome)
+        self.link(&recipient, std::slice::from_ref(&address.hash)).await
     }
 
-    /// Returns, for each address, the stand-ins for its former holders.
-    pub(crate) async fn find_former_holders(&self, owner: &Owner, addresses: &[&str]) -> Vec<Result<Vec<String>>> {
+    /// Call this after each change of the recipient's preferences, unsubscribes or block. It links or unlinks their former
+    /// addresses, until no other change was stored meanwhile. Returns whether any are linked.
+    pub(super) async fn settle_former_addresses(&self, recipient: &RecipientRef) -> Result<bool> {
+        let mut settled_for = None;
+        for _ in 0..MAX_WRITE_ATTEMPTS {
+            let (retained, recent) = try_join(self.retained(recipient), self.recent_addresses(recipient)).await?;
+            let linked = retained.former_addresses;
+            if linked.is_empty() && recent.is_empty() {
+                return Ok(false);
+            }
+            let has_opt_outs = self.has_opt_outs(recipient).await?;
+            if settled_for.replace(has_opt_outs) == Some(has_opt_outs) {
+                return Ok(!linked.is_empty());
+            } else if has_opt_outs {
+                self.link(recipient, &recent).await?;
+            } else {
+                self.add_recent_addresses(recipient, &linked).await?;
+                self.unlink(recipient, &linked).await?;
+            }
+        }
+        Err(contention_error())
+    }
+
+    pub(crate) async fn find_former_holders(&self, owner: &Owner, addresses: &[&str]) -> Vec<Result<FormerHolders>> {
         let hashes = Vec::from_iter(addresses.iter().map(|address| self.hash_address(address)));
         let locations = hashes.iter().map(|hash| RetainedOptOuts::location_of_hash(owner, hash.clone())).collect();
-        let lists = self.store.get_preferences(locations).await.into_iter().zip(hashes).map(|(list, hash)| {
-            let stand_in = |person: &String| RetainedOptOuts::former_holder(owner, person, &hash).recipient;
-            Ok(listed_people(list?.as_ref()).iter().map(stand_in).collect())
-        });
-        lists.collect()
+        let lists = self.store.get_preferences(locations).await.into_iter().zip(hashes);
+        lists
+            .map(|(list, address_hash)| Ok(FormerHolders { address_hash, links: Link::list(list?.as_ref()) }))
+            .collect()
     }
 
-    /// Makes a change of the recipient's preferences in their copies at these addresses. Call it before storing the change.
-    pub(super) async fn change_copies(
+    /// Returns whose opt-outs apply to an address. A guest stands for whoever has the address, so it and the former holders
+    /// count only while nobody else has it.
+    pub(crate) async fn deciding_holders(
         &self,
-        recipient: &RecipientRef,
-        address_hashes: &[String],
-        change: &(dyn Fn(Preferences) -> Preferences + Sync),
-    ) -> Result<()> {
-        for hash in address_hashes {
-            self.update_copy(&self.stand_in(recipient, hash), &|copy| {
-                let consents = std::mem::take(&mut copy.consents);
-                *copy = Preferences { consents, ..change(std::mem::take(copy)).into_switches() };
-            })
-            .await?;
-        }
-        Ok(())
-    }
-
-    /// Call this when the recipient unsubscribes. A repeated unsubscribe keeps its start, so it would seem older than
-    /// the consents.
-    pub(super) async fn withdraw_consents_at_former_addresses(
-        &self,
-        recipient: &RecipientRef,
-        category: Option<&str>,
-    ) -> Result<()> {
-        let category = category.filter(|name| !(self.platform.policy)().classes.contains_key(*name));
-        let is_kept = |consent: &ConsentRecord| category.is_some_and(|name| name != consent.category);
-        for hash in self.retained(recipient).await?.former_addresses {
-            self.update_copy(&self.stand_in(recipient, &hash), &|copy| copy.consents.retain(is_kept)).await?;
-        }
-        Ok(())
-    }
-
-    /// Call this after a change of the recipient's preferences or block. It forgets their former addresses if nothing is
-    /// left to stop. `known` are those that they had before the change, so the others may have missed it.
-    pub(super) async fn settle_former_addresses(&self, recipient: &RecipientRef, known: &[String]) -> Result<()> {
-        let mut hashes = self.retained(recipient).await?.former_addresses;
-        if !hashes.is_empty() && !self.has_opt_outs(recipient).await? {
-            self.remove_former_holder(recipient, &hashes).await?;
-            // An opt-out may have been stored meanwhile.
-            if !self.has_opt_outs(recipient).await? {
-                return Ok(());
-            }
+        owner: &Owner,
+        mut current: Vec<String>,
+        former: Result<FormerHolders>,
+    ) -> Result<Vec<Holder>> {
+        let mut holders = Vec::new();
+        if current.iter().all(|id| is_guest(id)) {
+            let FormerHolders { address_hash, links } = former?;
+            holders =
+                try_join_all(links.iter().map(|link| self.load_former_holder(owner, link, &address_hash))).await?;
         } else {
-            hashes.retain(|hash| !known.contains(hash));
+            current.retain(|id| !is_guest(id));
         }
-        if hashes.is_empty() { Ok(()) } else { self.add_former_holder(recipient, &hashes).await }
+        Ok(current.into_iter().map(|id| Holder { id, former: None }).chain(holders).collect())
     }
 
-    pub(super) async fn update_copy(
-        &self,
-        stand_in: &RecipientRef,
-        change: &(dyn Fn(&mut Preferences) + Sync),
-    ) -> Result<()> {
-        self.update_record(stand_in, &|record, changed_at| {
-            let mut preferences = record.map(|record| record.preferences).unwrap_or_default();
-            change(&mut preferences);
-            // An empty copy is stored too, because the opt-outs that an erasure kept would otherwise take its place.
-            Some(PreferenceRecord { preferences, changed_at, set_by: String::new(), block: None })
-        })
-        .await
+    /// Reads the person's own preferences, so that a change applies whichever version of Belfry has stored it.
+    async fn load_former_holder(&self, owner: &Owner, link: &Link, address_hash: &str) -> Result<Holder> {
+        let retained = RetainedOptOuts::location_of_hash(owner, link.person.clone());
+        let holder = RetainedOptOuts::former_holder(owner, &link.person, address_hash);
+        let keys = vec![
+            link.preferences_key(&self.platform.secret, owner),
+            retained.preferences_key(),
+            holder.preferences_key(),
+        ];
+        let mut records = self.store.get_preferences_by_key(keys).await.into_iter();
+        let mut next = || Ok::<_, StoreError>(records.next().transpose()?.flatten().map(|record| record.preferences));
+        let (own, retained, exceptions) = (next()?, next()?, next()?);
+        let current = own.or(retained).unwrap_or_default();
+        let mut exceptions = Exceptions(exceptions.unwrap_or_default());
+        if !exceptions.is_empty()
+            && let Some(opt_outs) = exceptions.later_opt_outs(&current)
+        {
+            exceptions.yield_to(&opt_outs, &self.catalog(owner).await?);
+        }
+        Ok(Holder { id: holder.recipient, former: Some(Box::new(exceptions.apply_to(current))) })
     }
 
-    async fn add_former_holder(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
-        self.update_retained(recipient, &|retained| {
-            address_hashes.iter().for_each(|hash| retained.add_former_address(hash));
-        })
-        .await?;
-        self.copy_switches(recipient, address_hashes).await?;
-        let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
+    /// The person's oldest addresses make room, because every message to their id reads the list.
+    async fn link(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
+        if address_hashes.is_empty() {
+            return Ok(());
+        }
+        let mut oldest = self.retained(recipient).await?.former_addresses;
+        oldest.retain(|hash| !address_hashes.contains(hash));
+        oldest.truncate((oldest.len() + address_hashes.len()).saturating_sub(MAX_HASHES));
+        if !oldest.is_empty() {
+            let forget = |stored: &mut Option<RecentAddresses>| drop(stored.take_if(|recent| !recent.remove(&oldest)));
+            self.platform.vault.replace(self.recent_addresses_key(recipient), forget).await?;
+            self.unlink(recipient, &oldest).await?;
+        }
+        self.update_retained(recipient, &|retained| retained.add_former_addresses(address_hashes)).await?;
+        let link = Link::to(&self.platform.secret, recipient);
         for hash in address_hashes {
             let list = RetainedOptOuts::location_of_hash(&recipient.owner, hash.clone());
-            let blocked = self.blocked_people_if_full(&list).await?;
-            self.update_list(&list, &|people| {
-                if !people.contains(&person) {
-                    if people.len() >= MAX_HOLDERS {
-                        people.remove(people.iter().position(|listed| !blocked.contains(listed)).unwrap_or(0));
-                    }
-                    people.push(person.clone());
+            let links = Link::list(self.read(&list).await?.as_ref());
+            if links.contains(&link) {
+                continue;
+            }
+            let blocked = if links.len() < MAX_HOLDERS { Vec::new() } else { self.blocked(&list.owner, links).await? };
+            self.update_list(&list, &|links| {
+                links.retain(|listed| *listed != link);
+                if links.len() >= MAX_HOLDERS {
+                    links.remove(links.iter().position(|listed| !blocked.contains(listed)).unwrap_or(0));
                 }
+                links.push(link.clone());
             })
             .await?;
         }
         Ok(())
     }
 
-    async fn remove_former_holder(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
+    async fn unlink(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
+        if address_hashes.is_empty() {
+            return Ok(());
+        }
         let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
         for hash in address_hashes {
             let list = RetainedOptOuts::location_of_hash(&recipient.owner, hash.clone());
-            self.update_list(&list, &|people| people.retain(|listed| *listed != person)).await?;
-            self.store.remove_preferences(&self.stand_in(recipient, hash)).await?;
+            self.update_list(&list, &|links| links.retain(|listed| listed.person != person)).await?;
+            self.store.remove_preferences(&RetainedOptOuts::former_holder(&recipient.owner, &person, hash)).await?;
             store_deadline::renew();
         }
         self.update_retained(recipient, &|retained| {
@@ -172,77 +188,57 @@ impl PreferenceService {
         .await
     }
 
-    /// Repeats until no change was stored during the copying.
-    async fn copy_switches(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
-        let mut copied = None;
-        for _ in 0..MAX_WRITE_ATTEMPTS {
-            let switches = self.switches(recipient).await?;
-            if copied.as_ref() == Some(&switches) {
-                return Ok(());
-            }
-            for hash in address_hashes {
-                self.update_copy(&self.stand_in(recipient, hash), &|copy| copy.clone_from(&switches)).await?;
-            }
-            copied = Some(switches);
-        }
-        Err(contention_error())
-    }
-
-    /// An unreadable record counts as empty, so that it does not prevent a deletion.
-    async fn switches(&self, recipient: &RecipientRef) -> Result<Preferences> {
-        match self.current(recipient).await {
-            Ok(Some(record)) => Ok(record.preferences.into_switches()),
-            Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => Ok(Preferences::default()),
-            Err(error) => Err(error),
-        }
-    }
-
     async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
         let retained = self.retained(recipient).await?;
         Ok(retained.block.is_some()
             || !retained.address_hashes.is_empty()
-            || self.switches(recipient).await?.has_opt_outs())
+            || self.readable_preferences(recipient).await?.has_opt_outs())
     }
 
-    async fn blocked_people_if_full(&self, list: &RecipientRef) -> Result<Vec<String>> {
-        let people = listed_people(self.read(list).await?.as_ref());
+    async fn blocked(&self, owner: &Owner, links: Vec<Link>) -> Result<Vec<Link>> {
+        let locations = links.iter().map(|link| RetainedOptOuts::location_of_hash(owner, link.person.clone()));
         let mut blocked = Vec::new();
-        if people.len() >= MAX_HOLDERS {
-            let locations = people.iter().map(|person| RetainedOptOuts::location_of_hash(&list.owner, person.clone()));
-            for (record, person) in self.store.get_preferences(locations.collect()).await.into_iter().zip(people) {
-                blocked.extend(RetainedOptOuts::from_record(record?).block.map(|_| person));
-            }
+        for (record, link) in self.store.get_preferences(locations.collect()).await.into_iter().zip(links) {
+            blocked.extend(RetainedOptOuts::from_record(record?).block.map(|_| link));
         }
         Ok(blocked)
     }
 
-    async fn update_list(&self, list: &RecipientRef, change: &(dyn Fn(&mut Vec<String>) + Sync)) -> Result<()> {
+    async fn update_list(&self, list: &RecipientRef, change: &(dyn Fn(&mut Vec<Link>) + Sync)) -> Result<()> {
         self.update_record(list, &|record, changed_at| {
-            let mut people = listed_people(record.as_ref());
-            change(&mut people);
-            let (preferences, set_by) = (Preferences::default(), people.join(" "));
-            (!people.is_empty()).then_some(PreferenceRecord { preferences, changed_at, set_by, block: None })
+            let mut links = Link::list(record.as_ref());
+            change(&mut links);
+            let (preferences, set_by) = (Preferences::default(), Link::join(&links));
+            (!links.is_empty()).then_some(PreferenceRecord { preferences, changed_at, set_by, block: None })
         })
         .await
     }
 
-    fn stand_in(&self, recipient: &RecipientRef, address_hash: &str) -> RecipientRef {
-        let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
-        RetainedOptOuts::former_holder(&recipient.owner, &person, address_hash)
+    async fn recent_addresses(&self, recipient: &RecipientRef) -> Result<Vec<String>> {
+        let read = self.platform.vault.get::<RecentAddresses>(self.recent_addresses_key(recipient).key).await;
+        Ok(read.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default().hashes(self.platform.clock.now()))
+    }
+
+    async fn add_recent_addresses(&self, recipient: &RecipientRef, hashes: &[String]) -> Result<()> {
+        if !hashes.is_empty() {
+            let now = self.platform.clock.now();
+            let add = |stored: &mut Option<RecentAddresses>| stored.get_or_insert_default().add(hashes, now);
+            self.platform.vault.replace(self.recent_addresses_key(recipient), add).await?;
+            store_deadline::renew();
+        }
+        Ok(())
+    }
+
+    fn recent_addresses_key(&self, recipient: &RecipientRef) -> DocumentKey {
+        DocumentKey::from(RecentAddresses::key(&self.platform.secret, recipient)).logged()
+    }
+
+    fn address_hashes(&self, profile: &Profile) -> Vec<String> {
+        let addresses = profile.email.iter().map(|mailbox| &mailbox.email).chain(&profile.phone);
+        addresses.map(|address| self.hash_address(&address.0)).collect()
     }
 
     fn hash_address(&self, address: &str) -> String {
         address::hash_inferring_channel(&self.platform.secret, &phone::normalize(address))
     }
-}
-
-/// Returns whose opt-outs apply to an address. A guest stands for whoever has the address, so it and the former holders
-/// count only while nobody else has it.
-pub(crate) fn deciding_holders(mut current: Vec<String>, former: Result<Vec<String>>) -> Result<Vec<String>> {
-    if current.iter().all(|id| is_guest(id)) {
-        current.extend(former?);
-    } else {
-        current.retain(|id| !is_guest(id));
-    }
-    Ok(current)
 }

@@ -2,7 +2,7 @@
 //! links to show and undo those too.
 
 use belfry_core::crypto::links::LinkPayload;
-use belfry_core::policy::retained::RetainedOptOuts;
+use belfry_core::policy::holders;
 use belfry_core::ports::preferences::{RecipientRef, SET_ON_PREFERENCES_PAGE};
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_domain::ChannelKind;
@@ -10,7 +10,6 @@ use belfry_domain::admission::HolderConsent;
 use belfry_domain::precedence::MessageKind;
 use futures::future::try_join_all;
 
-use super::former_holders::deciding_holders;
 use super::snapshot::Snapshot;
 use super::{PreferenceScope, PreferenceService, Result};
 use crate::recipients::holders::holders_of;
@@ -42,22 +41,31 @@ impl PreferenceService {
         let mut snapshot = self.snapshot(scope).await?;
         if let Some(email) = link.email.as_deref() {
             let ids = holders_of(&*self.recipients, &scope.owner, &[email]).await?.concat();
-            let former = self.find_former_holders(&scope.owner, &[email]).await.pop().unwrap_or(Ok(Vec::new()));
-            let reads = Vec::from_iter(deciding_holders(ids, former)?.into_iter().map(|id| self.load_holder(link, id)));
+            let former = self.find_former_holders(&scope.owner, &[email]).await.remove(0);
+            let holders = self.deciding_holders(&scope.owner, ids, former).await?;
+            let reads = Vec::from_iter(holders.into_iter().map(|holder| self.load_holder(link, holder)));
             snapshot.holders = try_join_all(reads).await?;
         }
         Ok(snapshot)
     }
 
-    async fn load_holder(&self, link: &LinkPayload, id: String) -> Result<Holder> {
+    async fn load_holder(&self, link: &LinkPayload, holder: holders::Holder) -> Result<Holder> {
+        let holders::Holder { id, former } = holder;
         let scope = holder_scope(link, &id);
-        let record = self.current(&RecipientRef { owner: link.owner(), recipient: id.clone() }).await?;
+        let is_former = former.is_some();
+        let preferences = match former {
+            Some(preferences) => *preferences,
+            None => {
+                let record = self.current(&RecipientRef { owner: link.owner(), recipient: id.clone() }).await?;
+                record.map(|record| record.preferences).unwrap_or_default()
+            }
+        };
         let unsubscribes = self.load_suppressions(&scope, &[]).await?;
         let consent = HolderConsent {
-            is_former: RetainedOptOuts::is_stand_in(&id),
+            is_former,
             // Whoever has the link can neither see nor lift a block.
             is_blocked: false,
-            preferences: record.map(|record| record.preferences).unwrap_or_default(),
+            preferences,
             unsubscribes: unsubscribes.iter().map(SuppressionEntry::to_rule).collect(),
         };
         Ok(Holder { id, consent })
@@ -74,13 +82,13 @@ impl PreferenceService {
         if snapshot.is_stopped_by_holders(kind, ChannelKind::Email) {
             for holder in &snapshot.holders {
                 let scope = holder_scope(link, &holder.id);
-                let own_snapshot = self.snapshot(&scope).await?;
                 let (channel, actor) = (ChannelKind::Email, SET_ON_PREFERENCES_PAGE);
                 if holder.consent.is_former {
                     let stand_in = RecipientRef { owner: link.owner(), recipient: holder.id.clone() };
-                    self.update_copy(&stand_in, &self.opt_in(&own_snapshot, kind, channel, actor)).await?;
+                    let consent = self.new_consent(actor, channel, scope.workspace.as_deref(), kind.category);
+                    self.add_consent_at_address(&stand_in, &holder.consent.preferences, &consent).await?;
                 } else {
-                    self.resubscribe(&own_snapshot, kind, channel, actor).await?;
+                    self.resubscribe(&self.snapshot(&scope).await?, kind, channel, actor).await?;
                 }
             }
         }

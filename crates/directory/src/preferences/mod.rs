@@ -2,7 +2,8 @@
 
 mod block;
 pub mod effective;
-pub(crate) mod former_holders;
+mod exceptions;
+mod former_holders;
 mod holders;
 mod ownership;
 pub mod pages;
@@ -23,7 +24,6 @@ use async_trait::async_trait;
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
 use belfry_core::platform::Platform;
 use belfry_core::policy::defaults::DefaultsSource;
-use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
@@ -159,8 +159,10 @@ impl PreferenceService {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
             let previous = self.read(&recipient).await?;
-            let RetainedOptOuts { preferences: retained, former_addresses, .. } = self.retained(&recipient).await?;
-            let current = previous.as_ref().map_or(retained, |stored| stored.preferences.clone());
+            let current = match &previous {
+                Some(stored) => stored.preferences.clone(),
+                None => self.retained(&recipient).await?.preferences,
+            };
             // A write that kept outdated settings would win over the replay of a lost opt-out.
             read.verify()?;
             let is_new = previous.is_none() || current.level(scope.workspace.as_deref()).is_none();
@@ -168,12 +170,6 @@ impl PreferenceService {
             if updated.as_ref().is_some_and(is_too_large) {
                 return Ok(ChangeOutcome::NotStored);
             }
-            // An opt-in that only a copy has could outrank a new opt-out, so the copy is then replaced.
-            let change_copy = |copy| {
-                let is_opt_out = change(Preferences::default()).is_some_and(|stated| stated.has_opt_outs());
-                if is_opt_out { updated.clone() } else { change(copy) }.unwrap_or_default()
-            };
-            self.change_copies(&recipient, &former_addresses, &change_copy).await?;
             let record = updated.map(|preferences| match &previous {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
                 _ => PreferenceRecord {
@@ -189,7 +185,9 @@ impl PreferenceService {
                 self.update_retained(&recipient, &|retained| retained.preferences = Preferences::default()).await?;
             }
             if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
-                self.settle_former_addresses(&recipient, &former_addresses).await?;
+                if self.settle_former_addresses(&recipient).await? {
+                    self.end_exceptions(&recipient, &change(Preferences::default()).unwrap_or_default()).await?;
+                }
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }
         }

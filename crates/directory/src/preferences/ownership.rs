@@ -35,7 +35,9 @@ impl PreferenceService {
         let result = write_or_widen(&*self.suppressions, owner, entry, on_conflict).await?;
         if let (PutSuppressionResult::Stored(stored), Some(maker)) = (&result, maker) {
             self.follow_unsubscribes(maker, &stored.address_hash).await?;
-            self.withdraw_consents_at_former_addresses(maker, stored.category.as_deref()).await?;
+            if self.settle_former_addresses(maker).await? {
+                self.withdraw_consents(maker, stored.category.as_deref()).await?;
+            }
         }
         Ok(result)
     }

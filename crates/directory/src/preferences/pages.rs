@@ -332,8 +332,10 @@ impl PreferenceService {
         let mut ticked = choices.ticked(submitted);
         let stops_email = changes.classes.values().any(|is_on| !is_on)
             || changes.switches.iter().any(|((_, group), is_on)| *group == ChannelGroup::Email && !is_on);
-        let save = self.save_switches(&snapshot, &changes);
-        let outcome = if stops_email { self.opt_out_at_linked_address(scope, save).await? } else { save.await? };
+        if stops_email {
+            self.link_address_of_page(scope).await?;
+        }
+        let outcome = self.save_switches(&snapshot, &changes).await?;
         if outcome == ChangeOutcome::NotStored {
             self.suppress_unticked(&snapshot, &changes, &ticked).await?;
         } else {

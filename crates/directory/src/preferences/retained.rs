@@ -38,6 +38,15 @@ impl PreferenceService {
         }))
     }
 
+    /// An unreadable record counts as empty, so that it does not prevent a deletion.
+    pub(super) async fn readable_preferences(&self, recipient: &RecipientRef) -> Result<Preferences> {
+        match self.current(recipient).await {
+            Ok(Some(record)) => Ok(record.preferences),
+            Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => Ok(Preferences::default()),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Makes the recipient's unsubscribes at an email address apply at every other address.
     pub(super) async fn follow_unsubscribes(&self, recipient: &RecipientRef, address_hash: &str) -> Result<()> {
         self.update_retained(recipient, &|retained| retained.add_hash(address_hash)).await
@@ -86,12 +95,11 @@ impl PreferenceService {
                 }
                 Err(error) => return Err(error),
             };
-            let former_addresses = self.retained(recipient).await?.former_addresses;
-            self.change_copies(recipient, &former_addresses, &Preferences::into_opt_outs).await?;
+            self.keep_exceptions(recipient, &record.preferences).await?;
             let opt_outs = record.preferences.clone().into_opt_outs();
             self.update_retained(recipient, &|retained| retained.preferences = opt_outs.clone()).await?;
             if self.store.swap_preferences(recipient, Some(&record), None).await? {
-                return self.settle_former_addresses(recipient, &former_addresses).await;
+                return Ok(());
             }
         }
         Err(contention_error())

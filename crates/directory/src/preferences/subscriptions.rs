@@ -85,7 +85,7 @@ impl PreferenceService {
     }
 
     /// Returns the change that turns one category on and records the consent.
-    pub(super) fn opt_in(
+    fn opt_in(
         &self,
         snapshot: &Snapshot<'_>,
         kind: MessageKind<'_>,
@@ -112,7 +112,13 @@ impl PreferenceService {
         self.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
     }
 
-    fn new_consent(&self, actor: &str, channel: ChannelKind, brand: Option<&str>, category: &str) -> ConsentRecord {
+    pub(super) fn new_consent(
+        &self,
+        actor: &str,
+        channel: ChannelKind,
+        brand: Option<&str>,
+        category: &str,
+    ) -> ConsentRecord {
         ConsentRecord {
             at: self.platform.clock.now(),
             by: actor.to_owned(),

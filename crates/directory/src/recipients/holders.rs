@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use belfry_core::message::Address;
-use belfry_core::policy::holders::{HeldAddress, HolderSource};
+use belfry_core::policy::holders::{HeldAddress, Holder, HolderSource};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::recipients::{NON_ASCII_TERM, RecipientStore};
@@ -12,12 +12,11 @@ use belfry_core::records::Result;
 use belfry_domain::{ChannelKind, Delivery, Notification};
 use belfry_request::{address, phone};
 use belfry_templates::inputs::Destinations;
-use futures::future::{join, try_join_all};
+use futures::future::{join, join_all, try_join_all};
 use serde::Deserialize;
 
 use super::RecipientService;
 use super::guests::{is_guest, is_test_recipient};
-use crate::preferences::former_holders::deciding_holders;
 
 /// Bounds the work for an address that very many profiles share.
 pub(crate) const MAX_HOLDERS: usize = 128;
@@ -151,7 +150,7 @@ impl HolderSource for RecipientService {
         Some(HeldAddress { owner: Owner::from_notification(notification), address })
     }
 
-    async fn find_holders(&self, addresses: &[HeldAddress]) -> Vec<Result<Vec<String>>> {
+    async fn find_holders(&self, addresses: &[HeldAddress]) -> Vec<Result<Vec<Holder>>> {
         let mut indexes_by_owner: Vec<(&Owner, Vec<usize>)> = Vec::new();
         for (index, held) in addresses.iter().enumerate() {
             match indexes_by_owner.iter_mut().find(|(owner, _)| **owner == held.owner) {
@@ -164,8 +163,12 @@ impl HolderSource for RecipientService {
             let texts = Vec::from_iter(indexes.iter().map(|index| addresses[*index].address.0.as_str()));
             let former = self.preferences.find_former_holders(owner, &texts);
             let (current, former) = join(self.holders_of_each(owner, &texts), former).await;
-            for (index, (current, former)) in indexes.into_iter().zip(current.into_iter().zip(former)) {
-                results[index] = current.and_then(|ids| deciding_holders(ids, former));
+            let decide = |(current, former): (Result<Vec<String>>, _)| async move {
+                self.preferences.deciding_holders(owner, current?, former).await
+            };
+            let holders = join_all(Vec::from_iter(current.into_iter().zip(former).map(decide))).await;
+            for (index, holders) in indexes.into_iter().zip(holders) {
+                results[index] = holders;
             }
         }
         results

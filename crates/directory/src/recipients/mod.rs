@@ -78,6 +78,7 @@ impl RecipientService {
             Ok(Some(Recipient { profile, .. })) => {
                 self.note_deleted_sequence(owner, id, &profile).await?;
                 let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
+                self.preferences.remember_addresses(&recipient, &profile).await?;
                 self.preferences.keep_opt_outs_at_addresses(&recipient, &profile).await?;
             }
             Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {}

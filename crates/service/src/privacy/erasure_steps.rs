@@ -177,6 +177,7 @@ impl ErasureStep<'_> {
             if self.erased_at.is_none() {
                 preferences.erase(&recipient).await?;
                 preferences.erase_block_reason(&recipient).await?;
+                preferences.erase_recent_addresses(&recipient).await?;
                 self.privacy.directory.recipients.erase_removals(&self.owner, recipient_id).await?;
             }
             self.redact_suppressions(preferences.retained(&recipient).await?.address_hashes).await?;

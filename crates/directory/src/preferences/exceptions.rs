@@ -1,0 +1,102 @@
+//! Writes the [`Exceptions`] at a recipient's former addresses. Each is a preference record with the name of
+//! [`RetainedOptOuts::former_holder`].
+
+use belfry_core::policy::retained::RetainedOptOuts;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
+use belfry_domain::exceptions::{ClassOf, Exceptions};
+use belfry_domain::preferences::{ConsentRecord, Preferences};
+
+use super::{PreferenceService, Result};
+use crate::categories::Catalog;
+
+impl ClassOf for Catalog {
+    fn class_of<'a>(&'a self, name: &'a str) -> &'a str {
+        Self::class_of(self, name).unwrap_or(name)
+    }
+}
+
+impl PreferenceService {
+    pub(super) async fn catalog(&self, owner: &Owner) -> Result<Catalog> {
+        Catalog::load(&self.platform, &self.defaults, owner).await
+    }
+
+    /// Call this before a deletion or an erasure removes these preferences.
+    pub(super) async fn keep_exceptions(&self, recipient: &RecipientRef, preferences: &Preferences) -> Result<()> {
+        self.update_exceptions(recipient, &|exceptions, _| exceptions.add_opt_ins(preferences)).await
+    }
+
+    /// Call this after a change that states these settings. Even a repeated opt-out ends its exceptions.
+    pub(super) async fn end_exceptions(&self, recipient: &RecipientRef, stated: &Preferences) -> Result<()> {
+        self.update_exceptions(recipient, &|exceptions, catalog| exceptions.yield_to(stated, catalog)).await
+    }
+
+    /// Call this after an unsubscribe. A repeated one keeps its start, so it would seem older than the consents.
+    pub(super) async fn withdraw_consents(&self, recipient: &RecipientRef, category: Option<&str>) -> Result<()> {
+        self.update_exceptions(recipient, &|exceptions, catalog| {
+            let is_kept =
+                |given: &str| category.is_some_and(|name| name != given && catalog.class_of(given) != Ok(name));
+            exceptions.0.consents.retain(|consent| is_kept(&consent.category));
+        })
+        .await
+    }
+
+    /// Stores a consent that was given on the page of the address. `at_address` are the preferences that decide there.
+    pub(super) async fn add_consent_at_address(
+        &self,
+        holder: &RecipientRef,
+        at_address: &Preferences,
+        consent: &ConsentRecord,
+    ) -> Result<()> {
+        let catalog = self.catalog(&holder.owner).await?;
+        self.update_exceptions_at(holder, at_address, &catalog, &|exceptions, _| {
+            exceptions.0.consents.retain(|other| *consent != ConsentRecord { at: consent.at, ..other.clone() });
+            exceptions.0.record_consent(consent.clone());
+        })
+        .await
+    }
+
+    async fn update_exceptions(
+        &self,
+        recipient: &RecipientRef,
+        change: &(dyn Fn(&mut Exceptions, &Catalog) + Sync),
+    ) -> Result<()> {
+        let hashes = self.retained(recipient).await?.former_addresses;
+        if hashes.is_empty() {
+            return Ok(());
+        }
+        let catalog = self.catalog(&recipient.owner).await?;
+        let current = self.readable_preferences(recipient).await?;
+        let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
+        for hash in hashes {
+            let holder = RetainedOptOuts::former_holder(&recipient.owner, &person, &hash);
+            self.update_exceptions_at(&holder, &current, &catalog, change).await?;
+        }
+        Ok(())
+    }
+
+    async fn update_exceptions_at(
+        &self,
+        holder: &RecipientRef,
+        current: &Preferences,
+        catalog: &Catalog,
+        change: &(dyn Fn(&mut Exceptions, &Catalog) + Sync),
+    ) -> Result<()> {
+        self.update_record(holder, &|record, changed_at| {
+            let mut exceptions = Exceptions(record.map(|record| record.preferences).unwrap_or_default());
+            if let Some(opt_outs) = exceptions.later_opt_outs(current) {
+                exceptions.yield_to(&opt_outs, catalog);
+            }
+            change(&mut exceptions, catalog);
+            exceptions.rebase(current, catalog);
+            let is_needed = !exceptions.is_empty();
+            is_needed.then_some(PreferenceRecord {
+                preferences: exceptions.0,
+                changed_at,
+                set_by: String::new(),
+                block: None,
+            })
+        })
+        .await
+    }
+}
