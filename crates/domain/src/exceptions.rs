@@ -29,7 +29,7 @@ impl Exceptions {
     /// Returns the opt-outs in `current` that came after the exceptions, if there are any.
     #[must_use]
     pub fn later_opt_outs(&self, current: &Preferences) -> Option<Preferences> {
-        let known = Vec::from_iter(switches(&self.0));
+        let known = BTreeSet::from_iter(switches(&self.0));
         let mut later = current.clone().into_opt_outs();
         retain_switches(&mut later, |switch| !known.contains(&switch));
         later.has_opt_outs().then_some(later)
@@ -58,16 +58,19 @@ impl Exceptions {
         self.0.clone_from(&all);
         for switch in switches(&all).filter(|switch| switch.is_on) {
             let mut without = levels_of(switch, &self.0);
-            retain_switches(&mut without, |other| other != switch);
+            put(&mut without, switch, None);
             if !turns_on(&without, &self.0, switch, classes) && !turns_on(&self.0, &without, switch, classes) {
-                retain_switches(&mut self.0, |other| other != switch);
+                put(&mut self.0, switch, None);
             }
         }
+        // Removes the entries that are now empty.
+        retain_switches(&mut self.0, |_| true);
     }
 
     /// Adds the opt-ins of `preferences`. Call [`Self::rebase`] afterwards.
     pub fn add_opt_ins(&mut self, preferences: &Preferences) {
-        switches(preferences).filter(|switch| switch.is_on).for_each(|switch| set(&mut self.0, switch));
+        let is_relevant = |switch: &Switch<'_>| switch.is_on && switch.channel.is_none_or(uses_address);
+        switches(preferences).filter(is_relevant).for_each(|switch| set(&mut self.0, switch));
     }
 
     /// Returns what decides at the address, given the person's preferences.
@@ -79,7 +82,7 @@ impl Exceptions {
 }
 
 /// One stored `true` or `false`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Switch<'a> {
     workspace: Option<&'a str>,
     place: Place<'a>,
@@ -88,7 +91,7 @@ struct Switch<'a> {
     is_on: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Place<'a> {
     Every,
     Named(&'a str),
@@ -135,7 +138,12 @@ fn retain_switches(preferences: &mut Preferences, is_kept: impl Fn(Switch<'_>) -
     preferences.workspaces.retain(|_, settings| !settings.is_empty());
 }
 
-fn set(preferences: &mut Preferences, Switch { workspace, place, channel, is_on }: Switch<'_>) {
+fn set(preferences: &mut Preferences, switch: Switch<'_>) {
+    put(preferences, switch, Some(switch.is_on));
+}
+
+/// Sets or removes the value in the place of a switch.
+fn put(preferences: &mut Preferences, Switch { workspace, place, channel, .. }: Switch<'_>, value: Option<bool>) {
     let settings = match workspace {
         Some(id) => preferences.workspaces.entry(id.to_owned()).or_default(),
         None => &mut preferences.general,
@@ -145,9 +153,10 @@ fn set(preferences: &mut Preferences, Switch { workspace, place, channel, is_on 
         Place::Named(name) => settings.categories.entry(name.to_owned()).or_default(),
         Place::RowOnly(name) => &mut settings.row_only.entry(name.to_owned()).or_default().switches,
     };
-    match channel {
-        Some(channel) => drop(toggles.channels.insert(channel, is_on)),
-        None => toggles.all = Some(is_on),
+    match (channel, value) {
+        (Some(channel), Some(is_on)) => drop(toggles.channels.insert(channel, is_on)),
+        (Some(channel), None) => drop(toggles.channels.remove(&channel)),
+        (None, _) => toggles.all = value,
     }
 }
 
@@ -178,9 +187,13 @@ fn turns_on(before: &Preferences, after: &Preferences, scope: Switch<'_>, classe
         |(class, category): &(&str, &str)| scope.place.name().is_none_or(|name| name == *class || name == *category);
     BTreeSet::from_iter(kinds.filter(is_covered)).into_iter().any(|(class, category)| {
         let kind = MessageKind { class, category, brand: scope.workspace };
-        ChannelKind::matching(|channel| channel == ChannelKind::Email || channel.uses_phone())
+        ChannelKind::matching(uses_address)
             .any(|channel| is_off(before, kind, channel) && !is_off(after, kind, channel))
     })
+}
+
+fn uses_address(channel: ChannelKind) -> bool {
+    channel == ChannelKind::Email || channel.uses_phone()
 }
 
 /// Whether the person's own settings turn the messages off.
