@@ -311,18 +311,18 @@ fn fail_after_writes(tracker: &Tracker, count: u32) {
 }
 
 #[tokio::test]
-async fn a_form_that_failed_at_any_write_reaches_the_address_when_it_is_sent_again() {
+async fn a_form_that_failed_at_any_write_reaches_the_addresses_when_it_is_sent_again() {
     let form = Some("shown=mentions/email&was_on=mentions/email");
     for write_count in 0.. {
         let tracker = Tracker::new().await;
-        let alone = email_of_category("mentions", "ann@example.com");
-        let path = page_of(&tracker, to_ann(alone.clone())).await + "/preferences";
-        tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
+        let [stored, linked] = ["ann@example.com", "work@example.com"].map(|to| email_of_category("mentions", to));
+        let path = page_of(&tracker, to_ann(linked.clone())).await + "/preferences";
+        remove_ann(&tracker, false).await;
         fail_after_writes(&tracker, write_count);
         let is_saved = visit(&tracker.app, Method::POST, &path, form).await.text.contains("Saved.");
         fail_after_writes(&tracker, u32::MAX);
         assert!(visit(&tracker.app, Method::POST, &path, form).await.text.contains("Saved."));
-        assert!(!is_sent(&tracker, alone).await, "after {write_count} writes");
+        assert!(!is_sent(&tracker, stored).await && !is_sent(&tracker, linked).await, "after {write_count} writes");
         if is_saved {
             assert!(write_count > 1, "no write failed");
             break;

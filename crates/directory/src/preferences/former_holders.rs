@@ -54,14 +54,14 @@ impl PreferenceService {
         Ok(())
     }
 
-    /// Call this before storing an opt-out of someone who came through an email's link, because a repeat of the form then
-    /// does nothing. Without a profile, nothing else connects their preferences with the email's address.
-    pub(super) async fn link_address_of_page(&self, scope: &PreferenceScope) -> Result<()> {
+    /// Call this before storing an opt-out of someone who came through an email's link. Without a profile, nothing else
+    /// connects their preferences with the email's address.
+    pub(super) async fn remember_address_of_page(&self, scope: &PreferenceScope) -> Result<()> {
         let (Some(recipient), Some(address)) = (scope.recipient_ref(), &scope.address) else { return Ok(()) };
         if self.load_profile(scope).await?.email.is_some() {
             return Ok(());
         }
-        self.link(&recipient, std::slice::from_ref(&address.hash)).await
+        self.add_recent_addresses(&recipient, std::slice::from_ref(&address.hash)).await
     }
 
     /// Call this after each change of the recipient's preferences, unsubscribes or block. It links or unlinks their former

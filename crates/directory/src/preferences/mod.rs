@@ -143,7 +143,8 @@ impl PreferenceService {
         };
         match (self.swap(scope, actor, clear).await, scope.recipient_ref()) {
             (Err(StoreError::Corrupt(_) | StoreError::Newer(_)), Some(recipient)) if scope.workspace.is_none() => {
-                self.store.remove_preferences(&recipient).await
+                self.store.remove_preferences(&recipient).await?;
+                self.settle_former_addresses(&recipient).await.map(drop)
             }
             (result, _) => result.map(drop),
         }

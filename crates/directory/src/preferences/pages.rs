@@ -327,13 +327,15 @@ impl PreferenceService {
         let mut changes = choices.changes(submitted);
         changes.frequencies.retain(|name, choice| check_frequency(&snapshot.catalog, name, *choice).is_ok());
         if changes == SubmittedChoices::default() {
-            return Ok(());
+            // The form may be a repeat of one that failed after its opt-outs were stored.
+            let Some(recipient) = scope.recipient_ref() else { return Ok(()) };
+            return self.settle_former_addresses(&recipient).await.map(drop);
         }
         let mut ticked = choices.ticked(submitted);
         let stops_email = changes.classes.values().any(|is_on| !is_on)
             || changes.switches.iter().any(|((_, group), is_on)| *group == ChannelGroup::Email && !is_on);
         if stops_email {
-            self.link_address_of_page(scope).await?;
+            self.remember_address_of_page(scope).await?;
         }
         let outcome = self.save_switches(&snapshot, &changes).await?;
         if outcome == ChangeOutcome::NotStored {
