@@ -76,6 +76,7 @@ pub fn consent_effect(survey: &ConsentSurvey, column: ColumnFacts, consent: Cons
         Consent::Subscribed => true,
         Consent::Unknown if column.is_about_consent => true,
         Consent::Unanswered if column.is_certain && !column.is_uniform => true,
+        Consent::Unknown | Consent::Neutral if column.has_exclusions && survey.is_contact_list() => true,
         // In a list of suppressions, `unsubscribed` may be one cause among others.
         _ if column.is_found_by_values && !column.has_subscribers => false,
         Consent::Neutral | Consent::Unanswered => {
@@ -182,7 +183,9 @@ impl RowScreener {
             consent_effect(survey, survey.facts(reading.column), reading.consent) == Effect::Skip
         };
         let may_be_opt_out = |reading: &&Reading<'_>| {
-            reading.consent == Consent::Unknown && survey.facts(reading.column).is_about_consent
+            reading.consent == Consent::Unknown
+                && survey.facts(reading.column).may_be_opt_out(reading.consent)
+                && skips(reading)
         };
         let deciding = (readings.iter().find(may_be_opt_out))
             .or_else(|| readings.iter().find(|reading| reading.consent == Consent::Subscribed))
@@ -309,6 +312,14 @@ mod tests {
         let mut options = Options::default();
         options.set("map", "Unsubscribed=ignore").unwrap();
         assert_eq!(screen_with(&options, "Unsubscribed", "false"), import_verdict(&[]));
+    }
+
+    #[test]
+    fn an_exclusion_is_a_question_in_a_contact_list_and_loses_no_row_of_another_list() {
+        let warning = |outcome| format!("Deceased {}, {outcome}; {ANSWER_HINT}", ConsentColumn::UNRECOGNIZED);
+        let skipped = Verdict::Undecided { warning: warning("so the row was skipped") };
+        assert_eq!(screen("Unsubscribed,Deceased", "no,yes"), skipped);
+        assert_eq!(screen("Deceased", "yes"), import_verdict(&[warning("and the address is suppressed")]));
     }
 
     #[test]

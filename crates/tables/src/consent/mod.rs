@@ -22,7 +22,7 @@ use self::answers::{ANY, ValueName};
 use self::names::{ColumnKind, Format};
 pub use self::survey::{ColumnFacts, ConsentSurvey, ConsentValue, Effect};
 use self::vocabulary::{
-    ACTIVE_STATUSES, AGREEMENTS, BUSINESS_STATUSES, DOUBTFUL_STATUSES, GONE, NEUTRAL_STATUSES, OPT_INS, OPT_OUTS,
+    ACTIVE_STATUSES, AGREEMENTS, BUSINESS_STATUSES, DOUBTFUL_STATUSES, NEUTRAL_STATUSES, NOT_GONE, OPT_INS, OPT_OUTS,
     TICKS, WITHDRAWALS,
 };
 use crate::columns::Header;
@@ -217,8 +217,11 @@ impl ConsentColumn {
             return subscribed_if(OPT_INS.contains(&key));
         }
         if format == Format::Exclusion {
-            let is_marked = read_flag_or_time(cell) == Some(true) || GONE.contains(&key);
-            return if is_marked { Consent::Unknown } else { Consent::Neutral };
+            // A database writes a missing date as zeros.
+            let is_zero = !key.is_empty() && key.bytes().all(|byte| byte == b'0');
+            let is_no =
+                is_zero || read_flag(cell) == Some(false) || NOT_GONE.contains(&key) || ACTIVE_STATUSES.contains(&key);
+            return if is_no { Consent::Neutral } else { Consent::Unknown };
         }
         if self.kind.needs_evidence && !self.is_unclear_flag(cell) {
             return if DOUBTFUL_STATUSES.contains(&key) { Consent::Unknown } else { Consent::Neutral };

@@ -37,8 +37,8 @@ const CERTAIN_HINTS: Words = Words(
 const HINTS: Words =
     Words("subscri unsub newsletter marketing donot nomail noemail complained hardbounce bounced werbung");
 
-/// The last letter of an abbreviation: do not disturb, email, mail, solicit or text.
-const DO_NOT_VERBS: Words = Words("d e m s t");
+/// The last letter of an abbreviation: do not disturb, email, mail or text.
+const DO_NOT_VERBS: Words = Words("d e m t");
 /// Words for the row's own person, as in `Donor deceased`.
 const PERSON: Words = Words("contact customer client member donor constituent patient person status");
 
@@ -61,7 +61,7 @@ pub(super) enum Format {
     UnclearWish,
     /// The name mentions messages, as in `Emails paused`. It is about consent if every value is a yes or no.
     UnclearFlag,
-    /// The name says nothing of messages, but marks people to leave out, as `Deceased` does. Only a yes is unclear.
+    /// The name says nothing of messages, but marks people to leave out, as `Deceased` does. A no is neutral.
     Exclusion,
     /// Several values in one cell.
     Tags,

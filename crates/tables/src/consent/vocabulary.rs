@@ -89,3 +89,5 @@ pub(super) const GONE: Words = Words(
     "deceased dead died death passedaway goneaway verstorben sterbedatum avliden overleden décédé décédée décès \
      fallecido deceduto falecido",
 );
+/// Values that are a no in such a column.
+pub(super) const NOT_GONE: Words = Words("alive living notdeceased");
