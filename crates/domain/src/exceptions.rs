@@ -11,8 +11,14 @@ use crate::channel::ChannelKind;
 use crate::precedence::{Level, MessageKind, Precedence, TenantDefaults};
 use crate::preferences::{ChannelToggles, ConsentRecord, Preferences, Settings, is_unset};
 
-/// Returns the class of a category, or the name itself if it is a class's or unknown.
-pub trait ClassOf {
+/// Maximum number of opt-ins that take the place of broader ones, which bounds the record.
+const MAX_NARROWED: usize = 1_024;
+
+/// A tenant's categories and classes.
+pub trait KnownCategories {
+    fn names(&self) -> impl Iterator<Item = &str>;
+
+    /// Returns the class of a category, or the name itself if it is a class's or unknown.
     fn class_of<'a>(&'a self, name: &'a str) -> &'a str;
 }
 
@@ -36,30 +42,67 @@ impl Exceptions {
     }
 
     /// Ends the exceptions that `opt_outs` cover.
-    pub fn yield_to(&mut self, opt_outs: &Preferences, classes: &impl ClassOf) {
+    pub fn yield_to(&mut self, opt_outs: &Preferences, catalog: &impl KnownCategories) {
         let opt_outs = &opt_outs.clone().into_opt_outs();
         let before = self.0.clone();
-        retain_switches(&mut self.0, |switch| !switch.is_on || !outranks(switch, opt_outs, classes));
+        retain_switches(&mut self.0, |switch| !switch.is_on || !outranks(switch, opt_outs, catalog));
         // An opt-in for all channels also hides less specific ones from a channel that is off for everything.
         let mut after = Preferences::default();
         while after != self.0 {
             after.clone_from(&self.0);
-            retain_switches(&mut self.0, |switch| !switch.is_on || !turns_on(&before, &after, switch, classes));
+            retain_switches(&mut self.0, |switch| !switch.is_on || !turns_on(&before, &after, switch, catalog));
+        }
+        if self.0 != before {
+            self.narrow(&before, opt_outs, catalog);
         }
         self.0.consents.retain(|ConsentRecord { category, brand, channel, .. }| {
-            let kind = MessageKind { class: classes.class_of(category), category, brand: brand.as_deref() };
+            let kind = MessageKind { class: catalog.class_of(category), category, brand: brand.as_deref() };
             !is_off(opt_outs, kind, *channel)
         });
     }
 
+    /// Turns on again, one by one, the messages that were on `before` and that `opt_outs` do not cover.
+    fn narrow(&mut self, before: &Preferences, opt_outs: &Preferences, catalog: &impl KnownCategories) {
+        let mut added_count = 0;
+        for brand in [None].into_iter().chain(before.workspaces.keys().map(|id| Some(id.as_str()))) {
+            for category in catalog.names() {
+                let kind = MessageKind { class: catalog.class_of(category), category, brand };
+                for channel in ChannelKind::matching(uses_address) {
+                    let is_off_in = |preferences| is_off(preferences, kind, channel);
+                    if added_count == MAX_NARROWED || !is_off_in(&self.0) || is_off_in(before) || is_off_in(opt_outs) {
+                        continue;
+                    }
+                    let opt_in = Switch {
+                        workspace: brand,
+                        place: Place::RowOnly(category),
+                        channel: Some(channel),
+                        is_on: true,
+                    };
+                    // The row of a class also decides whether its categories inherit an opt-out.
+                    if !outranks(opt_in, opt_outs, catalog) && !outranks(opt_in, before, catalog) {
+                        set(&mut self.0, opt_in);
+                    }
+                    added_count += 1;
+                }
+            }
+        }
+    }
+
+    /// Ends the opt-ins that `change` would have removed from the person's own preferences.
+    pub fn follow(&mut self, change: impl FnOnce(Preferences) -> Preferences) {
+        let changed = change(self.0.clone());
+        let kept = BTreeSet::from_iter(switches(&changed));
+        retain_switches(&mut self.0, |switch| !switch.is_on || kept.contains(&switch));
+    }
+
     /// Makes `current` the opt-outs that the exceptions came after, and drops the opt-ins that make no difference to them.
-    pub fn rebase(&mut self, current: &Preferences, classes: &impl ClassOf) {
+    pub fn rebase(&mut self, current: &Preferences, catalog: &impl KnownCategories) {
         let all = self.apply_to(current.clone().into_opt_outs());
         self.0.clone_from(&all);
         for switch in switches(&all).filter(|switch| switch.is_on) {
             let mut without = levels_of(switch, &self.0);
             put(&mut without, switch, None);
-            if !turns_on(&without, &self.0, switch, classes) && !turns_on(&self.0, &without, switch, classes) {
+            if !turns_on(&without, &self.0, switch, catalog) && !turns_on(&self.0, &without, switch, catalog) {
                 put(&mut self.0, switch, None);
             }
         }
@@ -167,27 +210,27 @@ fn levels_of(switch: Switch<'_>, preferences: &Preferences) -> Preferences {
     Preferences { general: preferences.general.clone(), workspaces, consents: Vec::new() }
 }
 
-fn outranks(opt_in: Switch<'_>, opt_outs: &Preferences, classes: &impl ClassOf) -> bool {
+fn outranks(opt_in: Switch<'_>, opt_outs: &Preferences, catalog: &impl KnownCategories) -> bool {
     let mut with_opt_in = levels_of(opt_in, opt_outs);
     set(&mut with_opt_in, opt_in);
-    turns_on(opt_outs, &with_opt_in, opt_in, classes)
+    turns_on(opt_outs, &with_opt_in, opt_in, catalog)
 }
 
 /// Whether some email or message to a phone that `scope` covers is off in `before`, but not in `after`.
-fn turns_on(before: &Preferences, after: &Preferences, scope: Switch<'_>, classes: &impl ClassOf) -> bool {
+fn turns_on(before: &Preferences, after: &Preferences, scope: Switch<'_>, catalog: &impl KnownCategories) -> bool {
     let levels = [before, after].into_iter().flat_map(|side| [side.level(scope.workspace), Some(&side.general)]);
     let names = levels.flatten().flat_map(|level| {
         let unaffected = level.row_only.values().flat_map(|row| row.unaffected.iter().flatten());
         level.categories.keys().chain(level.row_only.keys()).chain(unaffected)
     });
-    let named = names.map(|category| (classes.class_of(category), category.as_str()));
+    let named = names.map(|category| (catalog.class_of(category), category.as_str()));
     // The empty name stands for the categories that no setting names.
     let kinds = named.flat_map(|(class, category)| [(class, category), (class, "")]).chain([("", "")]);
     let is_covered =
         |(class, category): &(&str, &str)| scope.place.name().is_none_or(|name| name == *class || name == *category);
     BTreeSet::from_iter(kinds.filter(is_covered)).into_iter().any(|(class, category)| {
         let kind = MessageKind { class, category, brand: scope.workspace };
-        ChannelKind::matching(uses_address)
+        ChannelKind::matching(|channel| uses_address(channel) && scope.channel.is_none_or(|own| own == channel))
             .any(|channel| is_off(before, kind, channel) && !is_off(after, kind, channel))
     })
 }
@@ -217,7 +260,11 @@ mod tests {
 
     struct Classes;
 
-    impl ClassOf for Classes {
+    impl KnownCategories for Classes {
+        fn names(&self) -> impl Iterator<Item = &str> {
+            NAMES.into_iter()
+        }
+
         fn class_of<'a>(&'a self, name: &'a str) -> &'a str {
             if matches!(name, "news" | "tips" | "unlisted") { "marketing" } else { name }
         }
@@ -254,25 +301,26 @@ mod tests {
     }
 
     proptest! {
-            #[test]
-            fn a_deletion_changes_nothing_at_the_address(own in any_switches(8)) {
-                let own = with(Preferences::default(), &own);
-                let (exceptions, kept) = (after_deletion(&own), own.clone().into_opt_outs());
-                prop_assert_eq!(exceptions.later_opt_outs(&kept), None);
-                prop_assert_eq!(exceptions.is_empty(), decisions(&kept) == decisions(&own));
-                prop_assert_eq!(decisions(&exceptions.apply_to(kept)), decisions(&own));
-            }
-
-            #[test]
-            fn a_later_opt_out_applies_in_full_and_turns_nothing_on(own in any_switches(8), later in any_switches(3)) {
-                let own = with(Preferences::default(), &own);
-                let later = Vec::from_iter(later.into_iter().map(|switch| Switch { is_on: false, ..switch }));
-                let (mut exceptions, stated) = (after_deletion(&own), with(Preferences::default(), &later));
-                exceptions.yield_to(&stated, &Classes);
-                let at_address = decisions(&exceptions.apply_to(with(own.clone().into_opt_outs(), &later)));
-                for earlier in [decisions(&stated), decisions(&own)] {
-        prop_assert!(earlier.iter().zip(&at_address).all(|(was_off, is_off)| *is_off || !was_off));
-    }
-            }
+        #[test]
+        fn a_deletion_changes_nothing_at_the_address(own in any_switches(8)) {
+            let own = with(Preferences::default(), &own);
+            let (exceptions, kept) = (after_deletion(&own), own.clone().into_opt_outs());
+            prop_assert_eq!(exceptions.later_opt_outs(&kept), None);
+            prop_assert_eq!(exceptions.is_empty(), decisions(&kept) == decisions(&own));
+            prop_assert_eq!(decisions(&exceptions.apply_to(kept)), decisions(&own));
         }
+
+        #[test]
+        fn a_later_opt_out_stops_what_it_covers_and_nothing_else(own in any_switches(8), later in any_switches(3)) {
+            let own = with(Preferences::default(), &own);
+            let later = Vec::from_iter(later.into_iter().map(|switch| Switch { is_on: false, ..switch }));
+            let stated = with(Preferences::default(), &later);
+            let current = with(own.clone().into_opt_outs(), &later);
+            let mut exceptions = after_deletion(&own);
+            exceptions.yield_to(&stated, &Classes);
+            exceptions.rebase(&current, &Classes);
+            let either = decisions(&own).into_iter().zip(decisions(&stated)).map(|(was_off, is_off)| was_off || is_off);
+            prop_assert_eq!(decisions(&exceptions.apply_to(current)), Vec::from_iter(either));
+        }
+    }
 }

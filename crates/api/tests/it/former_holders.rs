@@ -191,10 +191,34 @@ async fn the_exceptions_to_an_opt_out_stay_at_the_address_until_an_opt_out_cover
         assert!(!is_sent(&tracker, to_ann(mentions.clone())).await, "the id keeps only the opt-out");
 
         assert_eq!(after(&json!({"every": {"sms": false}})).await, [true, false], "{opt_out}");
-        assert_eq!(after(&json!({"categories": {"comments": {"all": false}}})).await, [true, false], "{opt_out}");
+        for others in [json!({"comments": {"all": false}}), json!({"marketing": {"sms": false}})] {
+            assert_eq!(after(&json!({"categories": others})).await, [true, false], "{opt_out} {others}");
+        }
         remove_ann(&tracker, is_erasure).await;
         assert!(is_sent(&tracker, mentions.clone()).await, "{opt_out}");
         assert_eq!(after(opt_out).await, [false, false], "{opt_out}");
+    }
+}
+
+#[tokio::test]
+async fn a_deleted_recipient_can_end_an_exception_in_every_way_that_would_have_removed_it() {
+    for way in ["unset", "put", "page"] {
+        let tracker = Tracker::new().await;
+        let mentions = email_of_category("mentions", "ann@example.com");
+        let page = page_of(&tracker, to_ann(mentions.clone())).await;
+        let preferences = json!({"every": {"all": false}, "categories": {"mentions": {"email": true}}});
+        tracker.ok("PUT /v1/preferences/ann", preferences).await;
+        remove_ann(&tracker, false).await;
+        assert!(is_sent(&tracker, mentions.clone()).await);
+        assert!(!visit(&tracker.app, Method::GET, &page, None).await.text.contains("no longer be sent"));
+        let unset = json!({"unset": [{"category": "mentions", "channel": "email"}]});
+        let form = Some("shown=mentions/email&was_on=mentions/email");
+        match way {
+            "unset" => drop(tracker.ok("PATCH /v1/preferences/ann", unset).await),
+            "put" => drop(tracker.ok("PUT /v1/preferences/ann", json!({"every": {"all": false}})).await),
+            _ => drop(visit(&tracker.app, Method::POST, &format!("{page}/preferences"), form).await),
+        }
+        assert!(!is_sent(&tracker, mentions).await, "{way}");
     }
 }
 

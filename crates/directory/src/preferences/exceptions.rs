@@ -1,24 +1,58 @@
-//! Writes the [`Exceptions`] at a recipient's former addresses. Each is a preference record with the name of
+//! Reads and writes the [`Exceptions`] at a recipient's former addresses. Each is a preference record with the name of
 //! [`RetainedOptOuts::former_holder`].
 
 use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
-use belfry_domain::exceptions::{ClassOf, Exceptions};
+use belfry_domain::exceptions::{Exceptions, KnownCategories};
 use belfry_domain::preferences::{ConsentRecord, Preferences};
 
+use super::snapshot::Snapshot;
 use super::{PreferenceService, Result};
 use crate::categories::Catalog;
 
-impl ClassOf for Catalog {
+impl KnownCategories for Catalog {
+    fn names(&self) -> impl Iterator<Item = &str> {
+        self.policy.classes.keys().chain(self.categories.live.keys()).map(String::as_str)
+    }
+
     fn class_of<'a>(&'a self, name: &'a str) -> &'a str {
         Self::class_of(self, name).unwrap_or(name)
     }
 }
 
 impl PreferenceService {
-    pub(super) async fn catalog(&self, owner: &Owner) -> Result<Catalog> {
+    async fn catalog(&self, owner: &Owner) -> Result<Catalog> {
         Catalog::load(&self.platform, &self.defaults, owner).await
+    }
+
+    /// Returns what is left of the stored exceptions after the person's later opt-outs.
+    pub(super) async fn valid_exceptions(
+        &self,
+        owner: &Owner,
+        stored: Option<Preferences>,
+        current: &Preferences,
+    ) -> Result<Exceptions> {
+        let mut exceptions = Exceptions(stored.unwrap_or_default());
+        if !exceptions.is_empty()
+            && let Some(opt_outs) = exceptions.later_opt_outs(current)
+        {
+            exceptions.yield_to(&opt_outs, &self.catalog(owner).await?);
+        }
+        Ok(exceptions)
+    }
+
+    /// Adds the person's opt-ins that still apply at the address of their page, so that they can see and end them.
+    pub(super) async fn show_exceptions(&self, snapshot: &mut Snapshot<'_>) -> Result<()> {
+        let scope = snapshot.scope;
+        let (Some(person), Some(address)) = (self.person_hash(scope), &scope.address) else { return Ok(()) };
+        let stored = self.read(&RetainedOptOuts::former_holder(&scope.owner, &person, &address.hash)).await?;
+        if stored.is_some() && self.load_profile(scope).await?.email.is_none() {
+            let own = &snapshot.preferences;
+            let exceptions = self.valid_exceptions(&scope.owner, stored.map(|record| record.preferences), own).await?;
+            snapshot.preferences = Preferences { consents: own.consents.clone(), ..exceptions.apply_to(own.clone()) };
+        }
+        Ok(())
     }
 
     /// Call this before a deletion or an erasure removes these preferences.
@@ -26,9 +60,18 @@ impl PreferenceService {
         self.update_exceptions(recipient, &|exceptions, _| exceptions.add_opt_ins(preferences)).await
     }
 
-    /// Call this after a change that states these settings. Even a repeated opt-out ends its exceptions.
-    pub(super) async fn end_exceptions(&self, recipient: &RecipientRef, stated: &Preferences) -> Result<()> {
-        self.update_exceptions(recipient, &|exceptions, catalog| exceptions.yield_to(stated, catalog)).await
+    /// Call this after the change is stored. Even a repeated opt-out ends its exceptions.
+    pub(super) async fn end_exceptions(
+        &self,
+        recipient: &RecipientRef,
+        change: &(dyn Fn(Preferences) -> Preferences + Sync),
+    ) -> Result<()> {
+        let stated = change(Preferences::default());
+        self.update_exceptions(recipient, &|exceptions, catalog| {
+            exceptions.yield_to(&stated, catalog);
+            exceptions.follow(change);
+        })
+        .await
     }
 
     /// Call this after an unsubscribe. A repeated one keeps its start, so it would seem older than the consents.

@@ -16,7 +16,6 @@ use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::{Profile, ProfileSwap};
 use belfry_core::store_deadline;
-use belfry_domain::exceptions::Exceptions;
 use belfry_domain::preferences::Preferences;
 use belfry_request::{address, phone};
 use futures::future::{try_join, try_join_all};
@@ -128,12 +127,7 @@ impl PreferenceService {
         let mut next = || Ok::<_, StoreError>(records.next().transpose()?.flatten().map(|record| record.preferences));
         let (own, retained, exceptions) = (next()?, next()?, next()?);
         let current = own.or(retained).unwrap_or_default();
-        let mut exceptions = Exceptions(exceptions.unwrap_or_default());
-        if !exceptions.is_empty()
-            && let Some(opt_outs) = exceptions.later_opt_outs(&current)
-        {
-            exceptions.yield_to(&opt_outs, &self.catalog(owner).await?);
-        }
+        let exceptions = self.valid_exceptions(owner, exceptions, &current).await?;
         Ok(Holder { id: holder.recipient, former: Some(Box::new(exceptions.apply_to(current))) })
     }
 

@@ -36,9 +36,10 @@ impl Snapshot<'_> {
 }
 
 impl PreferenceService {
-    /// Like [`Self::snapshot`] for the link's `scope`, with the holders of the link's address.
+    /// Like [`Self::snapshot`] for the link's `scope`, with the holders of the link's address, and the exceptions there.
     pub async fn link_snapshot<'a>(&self, link: &LinkPayload, scope: &'a PreferenceScope) -> Result<Snapshot<'a>> {
         let mut snapshot = self.snapshot(scope).await?;
+        self.show_exceptions(&mut snapshot).await?;
         if let Some(email) = link.email.as_deref() {
             let ids = holders_of(&*self.recipients, &scope.owner, &[email]).await?.concat();
             let former = self.find_former_holders(&scope.owner, &[email]).await.remove(0);

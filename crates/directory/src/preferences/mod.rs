@@ -187,7 +187,7 @@ impl PreferenceService {
             }
             if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
                 if self.settle_former_addresses(&recipient).await? {
-                    self.end_exceptions(&recipient, &change(Preferences::default()).unwrap_or_default()).await?;
+                    self.end_exceptions(&recipient, &|preferences| change(preferences).unwrap_or_default()).await?;
                 }
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }
