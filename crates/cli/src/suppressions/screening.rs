@@ -318,8 +318,16 @@ mod tests {
     fn an_exclusion_is_a_question_in_a_contact_list_and_loses_no_row_of_another_list() {
         let warning = |outcome| format!("Deceased {}, {outcome}; {ANSWER_HINT}", ConsentColumn::UNRECOGNIZED);
         let skipped = Verdict::Undecided { warning: warning("so the row was skipped") };
-        assert_eq!(screen("Unsubscribed,Deceased", "no,yes"), skipped);
+        for cells in ["no,yes", ",yes"] {
+            assert_eq!(screen("Unsubscribed,Deceased", cells), skipped);
+        }
         assert_eq!(screen("Deceased", "yes"), import_verdict(&[warning("and the address is suppressed")]));
+
+        let mut options = Options::default();
+        options.set("consent", "Deceased:*=unsubscribed").unwrap();
+        let unmarked = Verdict::Skip { warning: format!("Deceased {NOT_OPTED_OUT_WARNING}") };
+        assert_eq!(screen_with(&options, "Deceased", ""), unmarked);
+        assert_eq!(screen_with(&options, "Deceased", "March 2020"), import_verdict(&[]));
     }
 
     #[test]

@@ -193,6 +193,10 @@ impl ConsentColumn {
     fn read_known(&self, cell: &str) -> Consent {
         let cell = &*to_half_width(unwrap_cell(cell));
         let format = self.kind.format;
+        if format == Format::Exclusion && is_unmarked(cell) {
+            // An answer makes it an opt-out column, even if it marks no row.
+            return if self.kind.needs_evidence { Consent::Neutral } else { Consent::Subscribed };
+        }
         if is_blank(cell) {
             return match format {
                 Format::OptOut => Consent::Subscribed,
@@ -217,11 +221,7 @@ impl ConsentColumn {
             return subscribed_if(OPT_INS.contains(&key));
         }
         if format == Format::Exclusion {
-            // A database writes a missing date as zeros.
-            let is_zero = !key.is_empty() && key.bytes().all(|byte| byte == b'0');
-            let is_no =
-                is_zero || read_flag(cell) == Some(false) || NOT_GONE.contains(&key) || ACTIVE_STATUSES.contains(&key);
-            return if is_no { Consent::Neutral } else { Consent::Unknown };
+            return Consent::Unknown;
         }
         if self.kind.needs_evidence && !self.is_unclear_flag(cell) {
             return if DOUBTFUL_STATUSES.contains(&key) { Consent::Unknown } else { Consent::Neutral };
@@ -285,6 +285,15 @@ impl ConsentColumn {
 
 fn is_blank(cell: &str) -> bool {
     cell.is_empty() || words::is_missing(cell)
+}
+
+/// Whether a cell of a [`Format::Exclusion`] says no. A database writes a missing date as zeros, and people as a dash.
+fn is_unmarked(cell: &str) -> bool {
+    let key = comparison_key(&format!("{cell:.MAX_WORD_BYTES$}"));
+    is_blank(cell)
+        || cell.chars().all(|character| "0-–—/.: ".contains(character))
+        || read_flag(cell) == Some(false)
+        || [NOT_GONE, ACTIVE_STATUSES].iter().any(|words| words.contains(&key))
 }
 
 /// Reads a yes or no, or the mark in a checkbox.

@@ -202,13 +202,13 @@ impl ConsentSurvey {
         with_neutral_rows.len() > 1 || with_neutral_rows.iter().any(|column| !column.values.iter().all(is_neutral))
     }
 
-    /// Whether some column sets subscribers apart from other rows, so that the file is no list of suppressions.
+    /// Whether some column names subscribers, so that the file is no list of suppressions.
     #[must_use]
     pub fn is_contact_list(&self) -> bool {
-        self.columns
-            .iter()
-            .map(|column| column.facts)
-            .any(|facts| facts.is_about_consent && facts.has_subscribers && !facts.is_uniform)
+        self.columns.iter().any(|ColumnCounts { facts, values, .. }| {
+            values.iter().any(|value| value.meaning == Consent::Subscribed)
+                || (facts.is_about_consent && facts.has_subscribers && !facts.is_uniform)
+        })
     }
 
     /// Returns a warning for each answer whose value no row has. It may be mistyped, so that an opt-out is missed.

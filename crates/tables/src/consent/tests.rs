@@ -166,7 +166,7 @@ fn consent_is_found_by_the_words_of_a_name_and_by_values() {
         ("Remove me/Keep me off your list/Remove from list/Stop/Suppress", "yes/no", "-? -?"),
         ("Deceased/DNE/is_deceased/Donor Deceased?/Gone away/DNM flag/Verstorben/D.N.E.", "yes/no/", "-? + +"),
         ("Date of death/Deceased date/Died on", "2024-03-12/March 2020/2020/0000-00-00/", "-? -? -? + +"),
-        ("Deceased status", "D/Living", "-? +"),
+        ("Deceased status", "D/†/Living/-", "-? -? + +"),
         ("Spouse deceased/Deadline/DNA/DNS", "yes/no", "+ +"),
         ("About me", "Likes chess/no", "+ +"),
         ("Waiting list/No", "1/0", "+ +"),

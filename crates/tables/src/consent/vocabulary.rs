@@ -90,4 +90,4 @@ pub(super) const GONE: Words = Words(
      fallecido deceduto falecido",
 );
 /// Values that are a no in such a column.
-pub(super) const NOT_GONE: Words = Words("alive living notdeceased");
+pub(super) const NOT_GONE: Words = Words("alive living notdeceased none");
