@@ -88,11 +88,22 @@ impl Exceptions {
         }
     }
 
-    /// Ends the opt-ins that `change` would have removed from the person's own preferences.
-    pub fn follow(&mut self, change: impl FnOnce(Preferences) -> Preferences) {
-        let changed = change(self.0.clone());
+    /// Ends the opt-ins that `change` would have removed from the person's own preferences. A narrowed one also ends with
+    /// any broader one that it may have replaced.
+    pub fn follow(&mut self, change: impl FnOnce(Preferences) -> Preferences, catalog: &impl KnownCategories) {
+        let mut tried = self.0.clone();
+        let stored = BTreeSet::from_iter(switches(&self.0));
+        for broader in stored.iter().flat_map(|switch| broader_opt_ins(*switch, catalog)) {
+            if !stored.contains(&Switch { is_on: false, ..broader }) {
+                set(&mut tried, broader);
+            }
+        }
+        let changed = change(tried.clone());
         let kept = BTreeSet::from_iter(switches(&changed));
-        retain_switches(&mut self.0, |switch| !switch.is_on || kept.contains(&switch));
+        let removed = BTreeSet::from_iter(switches(&tried).filter(|switch| switch.is_on && !kept.contains(switch)));
+        retain_switches(&mut self.0, |switch| {
+            !removed.contains(&switch) && !broader_opt_ins(switch, catalog).iter().any(|other| removed.contains(other))
+        });
     }
 
     /// Makes `current` the opt-outs that the exceptions came after, and drops the opt-ins that make no difference to them.
@@ -201,6 +212,16 @@ fn put(preferences: &mut Preferences, Switch { workspace, place, channel, .. }: 
         (Some(channel), None) => drop(toggles.channels.remove(&channel)),
         (None, _) => toggles.all = value,
     }
+}
+
+/// Returns the opt-ins from which [`Exceptions::narrow`] may have made this one.
+fn broader_opt_ins<'a>(switch: Switch<'a>, catalog: &'a impl KnownCategories) -> Vec<Switch<'a>> {
+    let (Place::RowOnly(name), true) = (switch.place, switch.is_on) else { return Vec::new() };
+    let places = [Place::Named(name), Place::Named(catalog.class_of(name)), Place::Every];
+    places
+        .into_iter()
+        .flat_map(|place| [None, switch.channel].map(|channel| Switch { place, channel, ..switch }))
+        .collect()
 }
 
 /// Returns a copy without the other workspaces, of which there may be many.

@@ -387,3 +387,20 @@ async fn an_unsubscribe_of_the_address_follows_its_holder_out_of_a_deletion_and_
         assert!(!is_sent(&tracker, email_of_category("comments", "ann@example.com")).await, "{is_erasure}");
     }
 }
+
+#[tokio::test]
+async fn an_unset_ends_an_exception_that_an_opt_out_of_another_channel_has_narrowed() {
+    for name in ["mentions", "marketing"] {
+        let tracker = Tracker::new().await;
+        let after = async |change: Value| {
+            tracker.ok("PATCH /v1/preferences/ann", change).await;
+            is_sent(&tracker, email_of_category("mentions", "ann@example.com")).await
+        };
+        let unset = |category| json!({"unset": [{"category": category, "channel": "all"}]});
+        assert!(after(json!({"every": {"all": false}, "categories": {name: {"all": true}}})).await);
+        remove_ann(&tracker, false).await;
+        assert!(after(json!({"categories": {"marketing": {"sms": false}}})).await, "{name}");
+        assert!(after(unset("comments")).await, "{name}");
+        assert!(!after(unset(name)).await, "{name}");
+    }
+}

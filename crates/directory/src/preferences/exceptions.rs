@@ -69,7 +69,7 @@ impl PreferenceService {
         let stated = change(Preferences::default());
         self.update_exceptions(recipient, &|exceptions, catalog| {
             exceptions.yield_to(&stated, catalog);
-            exceptions.follow(change);
+            exceptions.follow(change, catalog);
         })
         .await
     }
