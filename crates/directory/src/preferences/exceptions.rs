@@ -7,6 +7,7 @@ use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use belfry_domain::exceptions::{Exceptions, KnownCategories};
 use belfry_domain::preferences::{ConsentRecord, Preferences};
 
+use super::retained::RecordWrite;
 use super::snapshot::Snapshot;
 use super::{PreferenceService, Result};
 use crate::categories::Catalog;
@@ -56,7 +57,11 @@ impl PreferenceService {
     }
 
     /// Call this before a deletion or an erasure removes these preferences.
-    pub(super) async fn keep_exceptions(&self, recipient: &RecipientRef, preferences: &Preferences) -> Result<()> {
+    pub(super) async fn keep_exceptions(
+        &self,
+        recipient: &RecipientRef,
+        preferences: &Preferences,
+    ) -> Result<Vec<RecordWrite>> {
         self.update_exceptions(recipient, &|exceptions, _| exceptions.add_opt_ins(preferences)).await
     }
 
@@ -72,6 +77,7 @@ impl PreferenceService {
             exceptions.follow(change, catalog);
         })
         .await
+        .map(drop)
     }
 
     /// Call this after an unsubscribe. A repeated one keeps its start, so it would seem older than the consents.
@@ -82,6 +88,7 @@ impl PreferenceService {
             exceptions.0.consents.retain(|consent| is_kept(&consent.category));
         })
         .await
+        .map(drop)
     }
 
     /// Stores a consent that was given on the page of the address. `at_address` are the preferences that decide there.
@@ -97,25 +104,27 @@ impl PreferenceService {
             exceptions.0.record_consent(consent.clone());
         })
         .await
+        .map(drop)
     }
 
     async fn update_exceptions(
         &self,
         recipient: &RecipientRef,
         change: &(dyn Fn(&mut Exceptions, &Catalog) + Sync),
-    ) -> Result<()> {
+    ) -> Result<Vec<RecordWrite>> {
         let hashes = self.retained(recipient).await?.former_addresses;
+        let mut writes = Vec::new();
         if hashes.is_empty() {
-            return Ok(());
+            return Ok(writes);
         }
         let catalog = self.catalog(&recipient.owner).await?;
         let current = self.readable_preferences(recipient).await?;
         let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
         for hash in hashes {
             let holder = RetainedOptOuts::former_holder(&recipient.owner, &person, &hash);
-            self.update_exceptions_at(&holder, &current, &catalog, change).await?;
+            writes.push(self.update_exceptions_at(&holder, &current, &catalog, change).await?);
         }
-        Ok(())
+        Ok(writes)
     }
 
     async fn update_exceptions_at(
@@ -124,7 +133,7 @@ impl PreferenceService {
         current: &Preferences,
         catalog: &Catalog,
         change: &(dyn Fn(&mut Exceptions, &Catalog) + Sync),
-    ) -> Result<()> {
+    ) -> Result<RecordWrite> {
         self.update_record(holder, &|record, changed_at| {
             let mut exceptions = Exceptions(record.map(|record| record.preferences).unwrap_or_default());
             if let Some(opt_outs) = exceptions.later_opt_outs(current) {

@@ -16,6 +16,13 @@ use super::{MAX_WRITE_ATTEMPTS, PreferenceService, Result, contention_error};
 
 const SET_BY_ERASURE: &str = "erasure";
 
+/// A write of a record, with what is needed to undo it.
+pub(super) struct RecordWrite {
+    location: RecipientRef,
+    previous: Option<PreferenceRecord>,
+    written: Option<PreferenceRecord>,
+}
+
 impl PreferenceService {
     pub(super) async fn read(&self, recipient: &RecipientRef) -> PreferenceLookup {
         self.store.get_preferences(vec![recipient.clone()]).await.pop().unwrap_or(Ok(None))
@@ -95,14 +102,27 @@ impl PreferenceService {
                 }
                 Err(error) => return Err(error),
             };
-            self.keep_exceptions(recipient, &record.preferences).await?;
+            let mut writes = self.keep_exceptions(recipient, &record.preferences).await?;
             let opt_outs = record.preferences.clone().into_opt_outs();
-            self.update_retained(recipient, &|retained| retained.preferences = opt_outs.clone()).await?;
+            writes.push(self.write_retained(recipient, &|retained| retained.preferences = opt_outs.clone()).await?);
             if self.store.swap_preferences(recipient, Some(&record), None).await? {
                 return Ok(());
             }
+            // The preferences have changed, so these writes may have brought back a setting that was just removed.
+            for write in writes {
+                self.undo(write).await?;
+            }
         }
         Err(contention_error())
+    }
+
+    /// Does nothing if the record has been written again, as by a concurrent deletion that succeeded.
+    async fn undo(&self, RecordWrite { location, previous, written }: RecordWrite) -> Result<()> {
+        if written != previous {
+            self.store.swap_preferences(&location, written.as_ref(), previous.as_ref()).await?;
+            store_deadline::renew();
+        }
+        Ok(())
     }
 
     pub(super) async fn update_retained(
@@ -110,6 +130,14 @@ impl PreferenceService {
         recipient: &RecipientRef,
         change: &(dyn Fn(&mut RetainedOptOuts) + Sync),
     ) -> Result<()> {
+        self.write_retained(recipient, change).await.map(drop)
+    }
+
+    async fn write_retained(
+        &self,
+        recipient: &RecipientRef,
+        change: &(dyn Fn(&mut RetainedOptOuts) + Sync),
+    ) -> Result<RecordWrite> {
         self.update_record(&RetainedOptOuts::location(&self.platform.secret, recipient), &|record, now| {
             let mut retained = RetainedOptOuts::from_record(record);
             change(&mut retained);
@@ -123,20 +151,23 @@ impl PreferenceService {
         &self,
         location: &RecipientRef,
         change: &(dyn Fn(Option<PreferenceRecord>, UnixMs) -> Option<PreferenceRecord> + Sync),
-    ) -> Result<()> {
+    ) -> Result<RecordWrite> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
             let previous = self.read(location).await?;
             // A write that kept an outdated record would win over the replay of a lost block.
             read.verify()?;
-            let record = change(previous.clone(), self.platform.clock.now());
-            if record.is_none() && previous.is_none() {
-                return Ok(());
+            // Each write has a time of its own, so that an undo cannot take another write for its own.
+            let earliest = previous.as_ref().map_or(0, |previous| previous.changed_at.0 + 1);
+            let written = change(previous.clone(), self.platform.clock.now().max(UnixMs(earliest)));
+            let write = RecordWrite { location: location.clone(), previous, written };
+            if write.written.is_none() && write.previous.is_none() {
+                return Ok(write);
             }
             self.reset_index.add(&location.owner, &location.recipient).await?;
-            if self.store.swap_preferences(location, previous.as_ref(), record.as_ref()).await? {
+            if self.store.swap_preferences(location, write.previous.as_ref(), write.written.as_ref()).await? {
                 store_deadline::renew();
-                return Ok(());
+                return Ok(write);
             }
         }
         Err(contention_error())
