@@ -90,7 +90,7 @@ pub struct HolderConsent {
 
 impl HolderConsent {
     /// Returns the holders whose refusal stops a message, or none. People can share an address, so it takes all who have
-    /// it. One former holder is enough, because only those with an opt-out are remembered.
+    /// it. One former holder is enough, because those without an opt-out are forgotten.
     pub fn stopping<'a>(holders: impl IntoIterator<Item = &'a Self>, refuses: impl Fn(&Self) -> bool) -> Vec<&'a Self> {
         let (mut former, current): (Vec<&Self>, Vec<&Self>) = holders.into_iter().partition(|holder| holder.is_former);
         if !current.is_empty() && current.iter().all(|holder| refuses(holder)) {

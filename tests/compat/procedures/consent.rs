@@ -140,6 +140,10 @@ fn across_a_rollback() {
     let api = installation.start(TODAY);
     use_marketing(&api);
     opt_out(&api);
+    api.call("PUT /v1/recipients/lifted", json!({"email": "lifted@example.com"}));
+    switch_tips(&api, "lifted", false);
+    api.call("DELETE /v1/recipients/lifted", Value::Null);
+    switch_tips(&api, "lifted", true);
 
     installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
     let api = installation.restart();
@@ -150,11 +154,14 @@ fn across_a_rollback() {
     api.call("PUT /v1/recipients/left/block", json!({"reason": "Fraud"}));
     api.call("DELETE /v1/recipients/left/block", Value::Null);
     // These write only the id's own record.
-    switch_tips(&api, "left", true);
+    for (recipient, is_on) in [("left", true), ("deleted", false), ("lifted", false)] {
+        switch_tips(&api, recipient, is_on);
+    }
     api.call("PATCH /v1/preferences/excepted", json!({"categories": {"marketing": {"email": false}}}));
 
     installation.program = None;
     let api = installation.restart();
     assert_receives(&api, &["refused-erased", "moved"], false);
-    assert_former_addresses_follow_their_holders(&api, &[("left", true), ("excepted", false), ("deleted", true)]);
+    let holders = [("left", true), ("excepted", false), ("deleted", false), ("lifted", false)];
+    assert_former_addresses_follow_their_holders(&api, &holders);
 }

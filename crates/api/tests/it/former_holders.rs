@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::addresses_alone::{email, is_sent, opt_out, send};
 use crate::json_variants::stored_inputs;
 use crate::recipient_pages::visit;
+use crate::test_app::{TestApp, TestAppOptions};
 use crate::test_tracker::Tracker;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -429,4 +430,31 @@ async fn a_setting_that_is_removed_during_a_deletion_does_not_come_back() {
             }
         }
     }
+}
+
+async fn tracker_with_rollback() -> Tracker {
+    Tracker::set_up(TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await)
+        .await
+}
+
+#[tokio::test]
+async fn the_links_that_the_previous_release_needs_end_with_an_erasure() {
+    let tracker = tracker_with_rollback().await;
+    remove_ann(&tracker, false).await;
+    assert_eq!(preference_record_count(&tracker), 2);
+    assert!(is_sent(&tracker, email("marketing", "ann@example.com")).await);
+    erase(&tracker, "ann").await;
+    assert_eq!(preference_record_count(&tracker), 0);
+}
+
+#[tokio::test]
+async fn a_full_address_first_forgets_those_without_an_opt_out() {
+    let tracker = tracker_with_rollback().await;
+    opt_out(&tracker, "ann").await;
+    remove_ann(&tracker, false).await;
+    for number in 0..128 {
+        tracker.ok(&format!("PUT /v1/recipients/{number}"), json!({"email": "ann@example.com"})).await;
+        tracker.ok(&format!("DELETE /v1/recipients/{number}"), Value::Null).await;
+    }
+    assert!(!is_sent(&tracker, email("marketing", "ann@example.com")).await);
 }

@@ -93,6 +93,8 @@ pub struct TestAppOptions {
     pub frozen_clock: bool,
     /// Whether the dashboard's routes are served too.
     pub dashboard: bool,
+    /// Whether the store keeps the format of the previous release.
+    pub keep_rollback: bool,
     pub policy: Policy,
 }
 
@@ -111,6 +113,7 @@ impl Default for TestAppOptions {
             rate_limit: Arc::new(|| None),
             frozen_clock: false,
             dashboard: false,
+            keep_rollback: false,
             policy: policy(),
         }
     }
@@ -222,7 +225,11 @@ fn api_deps(
             loss_gate: Arc::default(),
             inboxes: Some(inboxes.clone()),
             stored_templates: Some(templates.clone()),
-            format: FormatGate::current(),
+            format: if options.keep_rollback {
+                FormatGate::new(store.clone(), true, telemetry.clone())
+            } else {
+                FormatGate::current()
+            },
         },
     ));
     let workflows = workflow_service(&services, store);

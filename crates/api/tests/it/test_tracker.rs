@@ -24,7 +24,10 @@ pub fn effective<'a>(preferences: &'a Value, category: &str) -> &'a Value {
 
 impl Tracker {
     pub async fn new() -> Self {
-        let mut app = dashboard_app().await;
+        Self::set_up(dashboard_app().await).await
+    }
+
+    pub async fn set_up(mut app: TestApp) -> Self {
         app.api_key = app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await;
         let tracker = Self { app };
         tracker.ok("PUT /v1/brands/north", json!({"name": "North", "workspace": true})).await;

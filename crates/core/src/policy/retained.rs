@@ -53,6 +53,12 @@ impl RetainedOptOuts {
         Self::location_of_hash(owner, format!("{person_hash}\t{address_hash}"))
     }
 
+    /// Whether the person, who has these preferences, has any opt-out or a block.
+    #[must_use]
+    pub fn stops_messages(&self, preferences: &Preferences) -> bool {
+        self.block.is_some() || !self.address_hashes.is_empty() || preferences.has_opt_outs()
+    }
+
     /// The oldest makes room.
     pub fn add_hash(&mut self, added: &str) {
         self.address_hashes.retain(|hash| hash != added);

@@ -6,6 +6,7 @@
 //!
 //! These are written in this order and removed in the reverse one, so that a repeat completes either. They have no
 //! expiry, so they exist only while the person has an opt-out or a block. [`RecentAddresses`] bridge the time between.
+//! A node of 0.7 stores an opt-out without linking anything, so the links exist regardless while such a node may run.
 
 use belfry_core::policy::holders::Holder;
 use belfry_core::policy::recent_addresses::RecentAddresses;
@@ -33,10 +34,19 @@ pub(crate) struct FormerHolders {
 impl PreferenceService {
     /// Call this before the profile is deleted. An erasure keeps no address for an opt-out that may never come.
     pub(crate) async fn remember_addresses(&self, recipient: &RecipientRef, profile: &Profile) -> Result<()> {
-        self.add_recent_addresses(recipient, &self.address_hashes(profile)).await
+        let hashes = self.address_hashes(profile);
+        self.add_recent_addresses(recipient, &hashes).await?;
+        if !hashes.is_empty() && self.may_miss_opt_outs().await {
+            self.link(recipient, &hashes).await?;
+        }
+        Ok(())
     }
 
+    /// Forgets the addresses that no opt-out or block needs.
     pub async fn erase_recent_addresses(&self, recipient: &RecipientRef) -> Result<()> {
+        if !self.has_opt_outs(recipient).await? {
+            self.unlink(recipient, &self.retained(recipient).await?.former_addresses).await?;
+        }
         self.platform.vault.remove(self.recent_addresses_key(recipient)).await
     }
 
@@ -73,10 +83,10 @@ impl PreferenceService {
             if linked.is_empty() && recent.is_empty() {
                 return Ok(false);
             }
-            let has_opt_outs = self.has_opt_outs(recipient).await?;
-            if settled_for.replace(has_opt_outs) == Some(has_opt_outs) {
+            let needs_links = self.has_opt_outs(recipient).await? || self.may_miss_opt_outs().await;
+            if settled_for.replace(needs_links) == Some(needs_links) {
                 return Ok(!linked.is_empty());
-            } else if has_opt_outs {
+            } else if needs_links {
                 self.link(recipient, &recent).await?;
             } else {
                 self.add_recent_addresses(recipient, &linked).await?;
@@ -152,13 +162,16 @@ impl PreferenceService {
             if links.contains(&link) {
                 continue;
             }
-            let blocked = if links.len() < MAX_HOLDERS { Vec::new() } else { self.blocked(&list.owner, links).await? };
+            let mut dispensable = None;
+            if links.len() >= MAX_HOLDERS {
+                dispensable = self.most_dispensable(&list.owner, [links, vec![link.clone()]].concat()).await?;
+            }
             self.update_list(&list, &|links| {
                 links.retain(|listed| *listed != link);
-                if links.len() >= MAX_HOLDERS {
-                    links.remove(links.iter().position(|listed| !blocked.contains(listed)).unwrap_or(0));
-                }
                 links.push(link.clone());
+                if links.len() > MAX_HOLDERS {
+                    links.remove(links.iter().position(|listed| Some(listed) == dispensable.as_ref()).unwrap_or(0));
+                }
             })
             .await?;
         }
@@ -183,19 +196,30 @@ impl PreferenceService {
     }
 
     async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
-        let retained = self.retained(recipient).await?;
-        Ok(retained.block.is_some()
-            || !retained.address_hashes.is_empty()
-            || self.readable_preferences(recipient).await?.has_opt_outs())
+        let (retained, preferences) = try_join(self.retained(recipient), self.readable_preferences(recipient)).await?;
+        Ok(retained.stops_messages(&preferences))
     }
 
-    async fn blocked(&self, owner: &Owner, links: Vec<Link>) -> Result<Vec<Link>> {
-        let locations = links.iter().map(|link| RetainedOptOuts::location_of_hash(owner, link.person.clone()));
-        let mut blocked = Vec::new();
-        for (record, link) in self.store.get_preferences(locations.collect()).await.into_iter().zip(links) {
-            blocked.extend(RetainedOptOuts::from_record(record?).block.map(|_| link));
+    /// Whether a node of 0.7 may store an opt-out, now or after a rollback.
+    async fn may_miss_opt_outs(&self) -> bool {
+        !self.platform.format_permits("forgetting the addresses of a deleted recipient").await
+    }
+
+    /// Returns the oldest link of someone without an opt-out, or else of someone who is not blocked.
+    async fn most_dispensable(&self, owner: &Owner, links: Vec<Link>) -> Result<Option<Link>> {
+        let keys = links.iter().flat_map(|link| {
+            let retained = RetainedOptOuts::location_of_hash(owner, link.person.clone());
+            [link.preferences_key(&self.platform.secret, owner), retained.preferences_key()]
+        });
+        let mut records = self.store.get_preferences_by_key(keys.collect()).await.into_iter();
+        let mut ranked = Vec::new();
+        for link in links {
+            let own = records.next().transpose()?.flatten();
+            let retained = RetainedOptOuts::from_record(records.next().transpose()?.flatten());
+            let preferences = own.as_ref().map_or(&retained.preferences, |own| &own.preferences);
+            ranked.push(((retained.block.is_some(), retained.stops_messages(preferences)), link));
         }
-        Ok(blocked)
+        Ok(ranked.into_iter().min_by_key(|(rank, _)| *rank).map(|(_, link)| link))
     }
 
     async fn update_list(&self, list: &RecipientRef, change: &(dyn Fn(&mut Vec<Link>) + Sync)) -> Result<()> {
