@@ -135,6 +135,16 @@ impl Exceptions {
     }
 }
 
+/// Returns only the opt-outs of `preferences`, and the opt-ins that can be exceptions to them.
+#[must_use]
+pub fn switches_at_address(preferences: &Preferences) -> Preferences {
+    let mut exceptions = Exceptions::default();
+    if preferences.has_opt_outs() {
+        exceptions.add_opt_ins(preferences);
+    }
+    exceptions.apply_to(preferences.clone().into_opt_outs())
+}
+
 /// One stored `true` or `false`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Switch<'a> {

@@ -32,7 +32,7 @@ fn use_marketing(api: &Api) {
     let request =
         json!({"class": "marketing", "to": {"email": "xi@example.com"}, "content": {"subject": "a", "text": "b"}});
     api.with_idempotency_key("consent").call("POST /v1/notifications", request);
-    for id in ["left", "excepted", "deleted"] {
+    for id in ["left", "excepted", "deleted", "reused"] {
         api.call(&format!("PUT /v1/recipients/{id}"), json!({"email": format!("{id}@example.com")}));
     }
     api.call("PUT /v1/preferences/left", json!({"every": {"sms": false}}));
@@ -53,6 +53,9 @@ fn opt_out(api: &Api) {
         while api.call("POST /v1/erasures", json!({"recipient": recipient}))["done"] == false {}
     }
     switch_tips(api, "left", false);
+    switch_tips(api, "reused", false);
+    api.call("DELETE /v1/recipients/reused", Value::Null);
+    api.call("PUT /v1/recipients/reused", json!({"email": "successor@example.com"}));
     api.call("PUT /v1/recipients/moved", json!({"email": "old@example.com"}));
     api.call("POST /v1/suppressions", json!({"channel": "email", "address": "old@example.com", "kind": "unsubscribe"}));
     api.call("PUT /v1/recipients/moved", json!({"email": "new@example.com"}));
@@ -87,6 +90,8 @@ fn assert_former_addresses_follow_their_holders(api: &Api, recipients: &[(&str, 
 }
 
 fn assert_kept(api: &Api) {
+    switch_tips(api, "reused", true);
+    assert!(!address_gets_tips(api, "reused", "after"));
     assert_former_addresses_follow_their_holders(api, &[("left", false), ("excepted", true), ("deleted", true)]);
     assert_receives(api, &["switched", "switched-erased"], true);
     assert_receives(api, &["refused", "refused-erased", "moved"], false);
@@ -154,7 +159,7 @@ fn across_a_rollback() {
     api.call("PUT /v1/recipients/left/block", json!({"reason": "Fraud"}));
     api.call("DELETE /v1/recipients/left/block", Value::Null);
     // These write only the id's own record.
-    for (recipient, is_on) in [("left", true), ("deleted", false), ("lifted", false)] {
+    for (recipient, is_on) in [("left", true), ("deleted", false), ("lifted", false), ("reused", true)] {
         switch_tips(&api, recipient, is_on);
     }
     api.call("PATCH /v1/preferences/excepted", json!({"categories": {"marketing": {"email": false}}}));
@@ -162,6 +167,7 @@ fn across_a_rollback() {
     installation.program = None;
     let api = installation.restart();
     assert_receives(&api, &["refused-erased", "moved"], false);
+    assert!(!address_gets_tips(&api, "reused", "after"));
     let holders = [("left", true), ("excepted", false), ("deleted", false), ("lifted", false)];
     assert_former_addresses_follow_their_holders(&api, &holders);
 }

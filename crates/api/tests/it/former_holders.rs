@@ -13,11 +13,11 @@ use crate::test_tracker::Tracker;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
-async fn erase(tracker: &Tracker, recipient: &str) {
+pub async fn erase(tracker: &Tracker, recipient: &str) {
     while tracker.ok("POST /v1/erasures", json!({"recipient": recipient})).await.json()["done"] == false {}
 }
 
-async fn remove_ann(tracker: &Tracker, is_erasure: bool) {
+pub async fn remove_ann(tracker: &Tracker, is_erasure: bool) {
     if is_erasure {
         erase(tracker, "ann").await;
     } else {
@@ -25,11 +25,11 @@ async fn remove_ann(tracker: &Tracker, is_erasure: bool) {
     }
 }
 
-async fn erase_address(tracker: &Tracker, address: &str) {
+pub async fn erase_address(tracker: &Tracker, address: &str) {
     while tracker.ok("POST /v1/erasures", json!({"addresses": [address]})).await.json()["done"] == false {}
 }
 
-fn email_of_category(category: &str, to: &str) -> Value {
+pub fn email_of_category(category: &str, to: &str) -> Value {
     let mut request = email("marketing", to);
     request["category"] = category.into();
     request["to"]["locale"] = "en".into();
@@ -37,17 +37,17 @@ fn email_of_category(category: &str, to: &str) -> Value {
 }
 
 /// Sends the message, and returns the path of the page that it links to.
-async fn page_of(tracker: &Tracker, request: Value) -> String {
+pub async fn page_of(tracker: &Tracker, request: Value) -> String {
     let inputs = stored_inputs(&tracker.app, &tracker.ok("POST /v1/notifications", request).await).await;
     format!("/u/{}", inputs["links"]["tokens"]["to"].as_str().unwrap())
 }
 
-fn to_ann(mut request: Value) -> Value {
+pub fn to_ann(mut request: Value) -> Value {
     request["to"]["recipient"] = "ann".into();
     request
 }
 
-fn preference_record_count(tracker: &Tracker) -> i64 {
+pub fn preference_record_count(tracker: &Tracker) -> i64 {
     let count =
         tracker.app.store.with_connection(|db| db.query_row("SELECT count(*) FROM preferences", [], |row| row.get(0)));
     count.unwrap().unwrap()
@@ -156,8 +156,9 @@ async fn an_opt_in_on_the_page_of_an_address_lifts_nothing_for_the_id_or_its_oth
         } else {
             opt_out(&tracker, "ann").await;
         }
+        tracker.ok("PATCH /v1/recipients/ann", json!({"phone": "+46701234567"})).await;
         tracker.ok("DELETE /v1/recipients/ann", Value::Null).await;
-        tracker.ok("PUT /v1/recipients/ann", json!({"email": "work@example.com"})).await;
+        tracker.ok("PUT /v1/recipients/ann", json!({"email": "work@example.com", "phone": "+46701234567"})).await;
         erase(&tracker, "ann").await;
         assert!(!is_sent(&tracker, home.clone()).await);
 
@@ -310,20 +311,22 @@ async fn a_seventeenth_former_address_takes_the_place_of_the_oldest() {
     let tracker = Tracker::new().await;
     opt_out(&tracker, "ann").await;
     for number in 1..=17 {
-        tracker.ok("PUT /v1/recipients/ann", json!({"email": format!("{number}@example.com")})).await;
+        tracker
+            .ok("PUT /v1/recipients/ann", json!({"email": format!("{number}@example.com"), "phone": "+46701234567"}))
+            .await;
         tracker.app.clock.advance(DAY);
         remove_ann(&tracker, false).await;
     }
     opt_out(&tracker, "ann").await;
     for number in 1..=17 {
-        assert_eq!(is_sent(&tracker, email("marketing", &format!("{number}@example.com"))).await, number == 1);
+        assert_eq!(is_sent(&tracker, email("marketing", &format!("{number}@example.com"))).await, number <= 2);
     }
     tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
     assert_eq!(preference_record_count(&tracker), 0);
 }
 
 /// Lets this many more writes of preference records succeed.
-fn fail_after_writes(tracker: &Tracker, count: u32) {
+pub fn fail_after_writes(tracker: &Tracker, count: u32) {
     let mut sql =
         format!("CREATE TABLE IF NOT EXISTS budget (n); DELETE FROM budget; INSERT INTO budget VALUES ({count});");
     for write in ["INSERT", "UPDATE", "DELETE"] {
@@ -432,7 +435,7 @@ async fn a_setting_that_is_removed_during_a_deletion_does_not_come_back() {
     }
 }
 
-async fn tracker_with_rollback() -> Tracker {
+pub async fn tracker_with_rollback() -> Tracker {
     Tracker::set_up(TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await)
         .await
 }

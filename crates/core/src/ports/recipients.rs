@@ -55,6 +55,11 @@ pub struct Profile {
 }
 
 impl Profile {
+    #[must_use]
+    pub const fn has_address(&self) -> bool {
+        self.email.is_some() || self.phone.is_some()
+    }
+
     /// In [`Self::written_at`], the last replacement of the whole profile.
     pub const ALL_FIELDS: &str = "*";
 

@@ -155,6 +155,12 @@ impl SuppressionEntry {
         Self::new(address, kind, delivery.id.to_string(), now)
     }
 
+    /// Removes what can describe the person.
+    pub fn redact(&mut self) {
+        self.address_mask = REDACTED_ADDRESS.into();
+        self.note = None;
+    }
+
     pub fn add_exception(&mut self, exception: &Resubscription) {
         self.except.retain(|other| other != exception);
         self.except.push(exception.clone());

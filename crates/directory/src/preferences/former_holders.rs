@@ -21,7 +21,7 @@ use belfry_domain::preferences::Preferences;
 use belfry_request::{address, phone};
 use futures::future::{try_join, try_join_all};
 
-use super::{MAX_WRITE_ATTEMPTS, PreferenceScope, PreferenceService, Result, contention_error};
+use super::{MAX_WRITE_ATTEMPTS, PreferenceScope, PreferenceService, Result, absent_if_unreadable, contention_error};
 use crate::recipients::guests::is_guest;
 use crate::recipients::holders::MAX_HOLDERS;
 
@@ -47,6 +47,10 @@ impl PreferenceService {
         if !self.has_opt_outs(recipient).await? {
             self.unlink(recipient, &self.retained(recipient).await?.former_addresses).await?;
         }
+        self.remove_recent_addresses(recipient).await
+    }
+
+    pub(super) async fn remove_recent_addresses(&self, recipient: &RecipientRef) -> Result<()> {
         self.platform.vault.remove(self.recent_addresses_key(recipient)).await
     }
 
@@ -60,14 +64,14 @@ impl PreferenceService {
             self.link(recipient, &hashes).await?;
             self.settle_former_addresses(recipient).await?;
         }
-        Ok(())
+        self.forget_detached_holders(recipient, &hashes).await
     }
 
     /// Call this before storing an opt-out of someone who came through an email's link. Without a profile, nothing else
     /// connects their preferences with the email's address.
     pub(super) async fn remember_address_of_page(&self, scope: &PreferenceScope) -> Result<()> {
         let (Some(recipient), Some(address)) = (scope.recipient_ref(), &scope.address) else { return Ok(()) };
-        if self.load_profile(scope).await?.email.is_some() {
+        if self.load_profile(scope).await?.email.is_some() || self.detached_holder_of_page(scope).await?.is_some() {
             return Ok(());
         }
         self.add_recent_addresses(&recipient, std::slice::from_ref(&address.hash)).await
@@ -76,6 +80,19 @@ impl PreferenceService {
     /// Call this after each change of the recipient's preferences, unsubscribes or block. It links or unlinks their former
     /// addresses, until no other change was stored meanwhile. Returns whether any are linked.
     pub(super) async fn settle_former_addresses(&self, recipient: &RecipientRef) -> Result<bool> {
+        if self.known_addresses(std::slice::from_ref(recipient)).await?.concat().is_empty() {
+            return Ok(false);
+        }
+        let scope = PreferenceScope::of_recipient(recipient);
+        let expected = self.load_profile(&scope).await.or_else(absent_if_unreadable)?;
+        let is_linked = self.link_or_unlink(recipient).await?;
+        // The id may have passed to someone else meanwhile.
+        let new = self.load_profile(&scope).await.or_else(absent_if_unreadable)?;
+        let change = ProfileSwap { recipient: recipient.recipient.clone(), expected, new };
+        Ok(self.detach_reused_ids(&recipient.owner, &[change]).await?.is_empty() && is_linked)
+    }
+
+    async fn link_or_unlink(&self, recipient: &RecipientRef) -> Result<bool> {
         let mut settled_for = None;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let (retained, recent) = try_join(self.retained(recipient), self.recent_addresses(recipient)).await?;
@@ -142,7 +159,7 @@ impl PreferenceService {
     }
 
     /// The person's oldest addresses make room, because every message to their id reads the list.
-    async fn link(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
+    pub(super) async fn link(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
         if address_hashes.is_empty() {
             return Ok(());
         }
@@ -178,7 +195,7 @@ impl PreferenceService {
         Ok(())
     }
 
-    async fn unlink(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
+    pub(super) async fn unlink(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
         if address_hashes.is_empty() {
             return Ok(());
         }
@@ -195,7 +212,7 @@ impl PreferenceService {
         .await
     }
 
-    async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
+    pub(super) async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
         let (retained, preferences) = try_join(self.retained(recipient), self.readable_preferences(recipient)).await?;
         Ok(retained.stops_messages(&preferences))
     }
@@ -222,7 +239,11 @@ impl PreferenceService {
         Ok(ranked.into_iter().min_by_key(|(rank, _)| *rank).map(|(_, link)| link))
     }
 
-    async fn update_list(&self, list: &RecipientRef, change: &(dyn Fn(&mut Vec<Link>) + Sync)) -> Result<()> {
+    pub(super) async fn update_list(
+        &self,
+        list: &RecipientRef,
+        change: &(dyn Fn(&mut Vec<Link>) + Sync),
+    ) -> Result<()> {
         self.update_record(list, &|record, changed_at| {
             let mut links = Link::list(record.as_ref());
             change(&mut links);
@@ -252,7 +273,7 @@ impl PreferenceService {
         DocumentKey::from(RecentAddresses::key(&self.platform.secret, recipient)).logged()
     }
 
-    fn address_hashes(&self, profile: &Profile) -> Vec<String> {
+    pub(super) fn address_hashes(&self, profile: &Profile) -> Vec<String> {
         let addresses = profile.email.iter().map(|mailbox| &mailbox.email).chain(&profile.phone);
         addresses.map(|address| self.hash_address(&address.0)).collect()
     }

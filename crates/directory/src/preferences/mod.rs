@@ -10,6 +10,7 @@ pub mod pages;
 pub mod refusals;
 pub mod request;
 mod retained;
+mod reused_ids;
 pub mod row_only;
 pub mod snapshot;
 mod subscriptions;
@@ -77,6 +78,16 @@ impl PreferenceScope {
             workspace: link.brand.clone().filter(|_| link.is_workspace),
             plain_brand: link.brand.clone().filter(|_| !link.is_workspace),
             address: link.address.clone(),
+        }
+    }
+
+    fn of_recipient(RecipientRef { owner, recipient }: &RecipientRef) -> Self {
+        Self {
+            owner: owner.clone(),
+            recipient: Some(recipient.clone()),
+            workspace: None,
+            plain_brand: None,
+            address: None,
         }
     }
 
@@ -157,6 +168,8 @@ impl PreferenceService {
         change: impl Fn(Preferences) -> Option<Preferences> + Send + Sync,
     ) -> Result<ChangeOutcome> {
         let Some(recipient) = scope.recipient_ref() else { return Ok(ChangeOutcome::NotStored) };
+        let apply = |preferences| change(preferences).unwrap_or_default();
+        self.change_detached_holder(scope, &apply).await?;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
             let previous = self.read(&recipient).await?;
@@ -187,7 +200,7 @@ impl PreferenceService {
             }
             if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
                 if self.settle_former_addresses(&recipient).await? {
-                    self.end_exceptions(&recipient, &|preferences| change(preferences).unwrap_or_default()).await?;
+                    self.end_exceptions(&recipient, &apply).await?;
                 }
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }
@@ -198,6 +211,10 @@ impl PreferenceService {
 
 fn contention_error() -> StoreError {
     StoreError::Unavailable("too many concurrent updates to these preferences".into())
+}
+
+fn absent_if_unreadable<T: Default>(error: StoreError) -> Result<T> {
+    if matches!(error, StoreError::Corrupt(_) | StoreError::Newer(_)) { Ok(T::default()) } else { Err(error) }
 }
 
 fn is_too_large(preferences: &Preferences) -> bool {

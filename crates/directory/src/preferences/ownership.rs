@@ -56,8 +56,15 @@ impl PreferenceService {
         if entry.belongs_to_address() {
             makers.extend(self.holders_who_unsubscribed(scope, entry).await?);
         }
+        if let Some(reader) = self.detached_holder_of_page(scope).await? {
+            makers.remove(&RetainedOptOuts::person_hash(&self.platform.secret, &reader));
+        }
         for person in makers.into_iter().filter(|person| *person != own_hash && person != UNKNOWN_PERSON) {
-            let copy = SuppressionEntry { address_hash: person.clone(), people: BTreeSet::new(), ..entry.clone() };
+            let mut copy = SuppressionEntry { address_hash: person.clone(), people: BTreeSet::new(), ..entry.clone() };
+            if RetainedOptOuts::is_detached_holder(&person) {
+                // No erasure would find the copy.
+                copy.redact();
+            }
             let now = self.platform.clock.now();
             if restore_entry(&*self.suppressions, &scope.owner, copy.clone(), now).await?.is_none() {
                 write_or_widen(&*self.suppressions, &scope.owner, copy, OnConflict::KeepLonger).await?;
@@ -67,12 +74,18 @@ impl PreferenceService {
         Ok(())
     }
 
-    /// For an unsubscribe that does not say who made it, returns those at the scope's address who may have.
+    /// For an unsubscribe that does not say who made it, returns who may have: those at the scope's address, and the id's
+    /// previous owner.
     async fn holders_who_unsubscribed(&self, scope: &PreferenceScope, entry: &SuppressionEntry) -> Result<Vec<String>> {
-        let Some(mailbox) = self.load_profile(scope).await?.email else { return Ok(Vec::new()) };
+        let detached =
+            |recipient| RetainedOptOuts::detached_holder(&self.platform.secret, &recipient, &entry.address_hash);
+        let mut holders = Vec::from_iter(scope.recipient_ref().map(detached));
+        if let Some(mailbox) = self.load_profile(scope).await?.email {
+            let ids = holders_of(&*self.recipients, &scope.owner, &[&mailbox.email.0]).await?.concat();
+            holders.extend(ids.into_iter().map(|recipient| RecipientRef { owner: scope.owner.clone(), recipient }));
+        }
         let mut people = Vec::new();
-        for id in holders_of(&*self.recipients, &scope.owner, &[&mailbox.email.0]).await?.concat() {
-            let holder = RecipientRef { owner: scope.owner.clone(), recipient: id };
+        for holder in holders {
             if self.retained(&holder).await?.address_hashes.contains(&entry.address_hash) {
                 people.push(RetainedOptOuts::person_hash(&self.platform.secret, &holder));
             }

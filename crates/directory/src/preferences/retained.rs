@@ -1,7 +1,6 @@
 //! Reads and writes a recipient's [`RetainedOptOuts`].
 
 use belfry_core::policy::retained::RetainedOptOuts;
-use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
@@ -12,7 +11,7 @@ use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
 use futures::future::try_join_all;
 
-use super::{MAX_WRITE_ATTEMPTS, PreferenceService, Result, contention_error};
+use super::{MAX_WRITE_ATTEMPTS, PreferenceService, Result, absent_if_unreadable, contention_error};
 
 const SET_BY_ERASURE: &str = "erasure";
 
@@ -47,11 +46,8 @@ impl PreferenceService {
 
     /// An unreadable record counts as empty, so that it does not prevent a deletion.
     pub(super) async fn readable_preferences(&self, recipient: &RecipientRef) -> Result<Preferences> {
-        match self.current(recipient).await {
-            Ok(Some(record)) => Ok(record.preferences),
-            Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => Ok(Preferences::default()),
-            Err(error) => Err(error),
-        }
+        let record = self.current(recipient).await.or_else(absent_if_unreadable)?;
+        Ok(record.map(|record| record.preferences).unwrap_or_default())
     }
 
     /// Makes the recipient's unsubscribes at an email address apply at every other address.
@@ -95,12 +91,8 @@ impl PreferenceService {
     /// Deletes the recipient's preferences, after retaining those that are off.
     pub async fn erase(&self, recipient: &RecipientRef) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let record = match self.read(recipient).await {
-                Ok(Some(record)) => record,
-                Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {
-                    return self.store.remove_preferences(recipient).await;
-                }
-                Err(error) => return Err(error),
+            let Some(record) = self.read(recipient).await.or_else(absent_if_unreadable)? else {
+                return self.store.remove_preferences(recipient).await;
             };
             let mut writes = self.keep_exceptions(recipient, &record.preferences).await?;
             let opt_outs = record.preferences.clone().into_opt_outs();

@@ -133,8 +133,9 @@ impl RecipientService {
         profile.written_at = [(ALL_FIELDS.to_owned(), write.at)].into();
         profile.note_address_ages(&stored.profile, self.platform.clock.now());
         let change = ProfileSwap { recipient: write.id, expected: stored.profile, new: profile };
-        self.prepare_address_changes(owner, std::slice::from_ref(&change)).await?;
+        let reused = self.prepare_address_changes(owner, std::slice::from_ref(&change)).await?;
         self.store.put_profile(owner, id, &change.new).await?;
+        self.preferences.detach_reused_ids(owner, &reused).await?;
         Ok(Upserted { value: Recipient { profile: change.new, ..stored }, is_new })
     }
 
@@ -207,8 +208,9 @@ impl RecipientService {
                 swaps.push(ProfileSwap { recipient: write.id.clone(), expected, new });
                 attempted.push(write);
             }
-            self.prepare_address_changes(owner, &swaps).await?;
+            let reused = self.prepare_address_changes(owner, &swaps).await?;
             let results = self.store.swap_profiles(owner, swaps).await?;
+            self.preferences.detach_reused_ids(owner, &reused).await?;
             writes =
                 attempted.into_iter().zip(results).filter(|(_, is_done)| !is_done).map(|(write, _)| write).collect();
             if writes.is_empty() {

@@ -79,9 +79,15 @@ impl RecipientService {
         self.platform.vault.replace(self.removals_key(owner, id), erase).await
     }
 
-    /// Does what must precede these writes of profiles. It reads nothing if no stored profile gains or loses an address.
-    pub(super) async fn prepare_address_changes(&self, owner: &Owner, changes: &[ProfileSwap]) -> Result<()> {
+    /// Does what must precede these writes of profiles. It reads nothing if no profile gains or loses an address. Returns
+    /// the writes that give an id to someone else.
+    pub(super) async fn prepare_address_changes(
+        &self,
+        owner: &Owner,
+        changes: &[ProfileSwap],
+    ) -> Result<Vec<ProfileSwap>> {
         self.preferences.carry_over_unsubscribes(owner, changes).await?;
+        let reused = self.preferences.detach_reused_ids(owner, changes).await?;
         let changes_address = |ProfileSwap { expected, new, .. }: &&ProfileSwap| {
             (expected.email != new.email || expected.phone != new.phone) && *expected != Profile::default()
         };
@@ -90,7 +96,7 @@ impl RecipientService {
             let writes = Vec::from_iter(batch.iter().map(|change| self.note_address_change(owner, change)));
             try_join_all(writes).await?;
         }
-        Ok(())
+        Ok(reused)
     }
 
     async fn note_address_change(&self, owner: &Owner, change: &ProfileSwap) -> Result<()> {

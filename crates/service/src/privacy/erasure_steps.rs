@@ -247,11 +247,8 @@ impl ErasureStep<'_> {
     pub async fn redact_suppressions(&mut self, hashes: Vec<String>) -> Result<()> {
         for entry in self.privacy.find_suppressions(&self.owner, hashes).await? {
             if entry.address_mask != REDACTED_ADDRESS || entry.note.is_some() {
-                let redact = |entry: &mut SuppressionEntry| {
-                    entry.address_mask = REDACTED_ADDRESS.into();
-                    entry.note = None;
-                };
-                update_entry(&*self.privacy.directory.suppressions.store, &self.owner, entry, redact).await?;
+                let store = &*self.privacy.directory.suppressions.store;
+                update_entry(store, &self.owner, entry, SuppressionEntry::redact).await?;
                 self.report.kept_suppression_count += 1;
             }
         }
