@@ -196,9 +196,13 @@ impl PreferenceService {
             if record.is_some() {
                 self.reset_index.add(&scope.owner, &recipient.recipient).await?;
             } else {
-                self.update_retained(&recipient, &|retained| retained.preferences = Preferences::default()).await?;
+                self.clear_retained_preferences(&recipient).await?;
             }
             if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
+                if record.is_none() && previous.is_some() {
+                    // A deletion of the recipient may have retained them meanwhile.
+                    self.clear_retained_preferences(&recipient).await?;
+                }
                 if self.settle_former_addresses(&recipient).await? {
                     self.end_exceptions(&recipient, &apply).await?;
                 }

@@ -97,7 +97,10 @@ impl PreferenceService {
             let mut writes = self.keep_exceptions(recipient, &record.preferences).await?;
             let opt_outs = record.preferences.clone().into_opt_outs();
             writes.push(self.write_retained(recipient, &|retained| retained.preferences = opt_outs.clone()).await?);
-            if self.store.swap_preferences(recipient, Some(&record), None).await? {
+            // The swap alone would also succeed if the preferences were deleted meanwhile.
+            if self.read(recipient).await?.is_some()
+                && self.store.swap_preferences(recipient, Some(&record), None).await?
+            {
                 return Ok(());
             }
             // The preferences have changed, so these writes may have brought back a setting that was just removed.
@@ -115,6 +118,10 @@ impl PreferenceService {
             store_deadline::renew();
         }
         Ok(())
+    }
+
+    pub(super) async fn clear_retained_preferences(&self, recipient: &RecipientRef) -> Result<()> {
+        self.update_retained(recipient, &|retained| retained.preferences = Preferences::default()).await
     }
 
     pub(super) async fn update_retained(
