@@ -219,3 +219,18 @@ async fn an_unsubscribe_that_does_not_say_who_made_it_outlasts_the_next_owners_c
     give_id_to_bob(&tracker).await;
     assert_unaffected(&tracker, &bobs_page, [false, true], "format 0.7").await;
 }
+
+#[tokio::test]
+async fn an_unsubscribe_from_an_old_email_outlasts_the_next_owners_consent() {
+    for tracker in [Tracker::new().await, tracker_with_rollback().await] {
+        let page = page_of_id(&tracker, "ann@example.com").await;
+        let bobs_page = page_of_id(&tracker, "bob@example.com").await;
+        remove_ann(&tracker, false).await;
+        give_id_to_bob(&tracker).await;
+        for (form, expected) in [(ONE_CLICK, false), (Some("action=resubscribe"), true), (ONE_CLICK, false)] {
+            visit(&tracker.app, Method::POST, &page, form).await;
+            assert_eq!(reach_ann(&tracker).await, [expected, true], "{form:?}");
+        }
+        assert_unaffected(&tracker, &bobs_page, [false, true], "a later unsubscribe").await;
+    }
+}

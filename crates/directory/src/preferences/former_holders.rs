@@ -231,7 +231,7 @@ impl PreferenceService {
         let mut records = self.store.get_preferences_by_key(keys.collect()).await.into_iter();
         let mut ranked = Vec::new();
         for link in links {
-            let own = records.next().transpose()?.flatten();
+            let own = records.next().transpose().or_else(absent_if_unreadable)?.flatten();
             let retained = RetainedOptOuts::from_record(records.next().transpose()?.flatten());
             let preferences = own.as_ref().map_or(&retained.preferences, |own| &own.preferences);
             ranked.push(((retained.block.is_some(), retained.stops_messages(preferences)), link));

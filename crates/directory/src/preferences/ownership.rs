@@ -27,16 +27,25 @@ impl PreferenceService {
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
         let maker = maker.filter(|_| entry.kind == SuppressionKind::Unsubscribe && entry.channel == ChannelKind::Email);
-        if let Some(maker) = maker
-            && self.platform.format_permits("recording who unsubscribed").await
-        {
-            entry.people = [RetainedOptOuts::person_hash(&self.platform.secret, maker)].into();
+        let mut makers = Vec::from_iter(maker.cloned());
+        if let Some(maker) = maker {
+            // The id may have a new owner, whose consent must not lift this.
+            if let Some(reader) = self.detached_holder_at(maker, &entry.address_hash).await? {
+                self.link(&reader, std::slice::from_ref(&entry.address_hash)).await?;
+                makers.push(reader);
+            }
+            if self.platform.format_permits("recording who unsubscribed").await {
+                entry.people =
+                    makers.iter().map(|maker| RetainedOptOuts::person_hash(&self.platform.secret, maker)).collect();
+            }
         }
         let result = write_or_widen(&*self.suppressions, owner, entry, on_conflict).await?;
-        if let (PutSuppressionResult::Stored(stored), Some(maker)) = (&result, maker) {
-            self.follow_unsubscribes(maker, &stored.address_hash).await?;
-            if self.settle_former_addresses(maker).await? {
-                self.withdraw_consents(maker, stored.category.as_deref()).await?;
+        if let PutSuppressionResult::Stored(stored) = &result {
+            for maker in &makers {
+                self.follow_unsubscribes(maker, &stored.address_hash).await?;
+                if self.settle_former_addresses(maker).await? {
+                    self.withdraw_consents(maker, stored.category.as_deref()).await?;
+                }
             }
         }
         Ok(result)

@@ -2,7 +2,6 @@
 //! choices must neither stop nor release messages to those addresses. Each is therefore handed to a *detached holder*:
 //! a former holder without an id, who has what the id had turned off until then.
 
-use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::policy::recent_addresses::RecentAddresses;
 use belfry_core::policy::removals::Removals;
 use belfry_core::policy::retained::{Link, RetainedOptOuts};
@@ -136,24 +135,32 @@ impl PreferenceService {
         self.store.remove_preferences(holder).await
     }
 
-    /// Returns who stands for the reader of an email's page at its address, if the id no longer does.
     pub(super) async fn detached_holder_of_page(&self, scope: &PreferenceScope) -> Result<Option<RecipientRef>> {
-        let (Some(recipient), Some(LinkedAddress { hash, .. })) = (scope.recipient_ref(), &scope.address) else {
-            return Ok(None);
-        };
-        let holder = RetainedOptOuts::detached_holder(&self.platform.secret, &recipient, hash);
+        let (Some(recipient), Some(address)) = (scope.recipient_ref(), &scope.address) else { return Ok(None) };
+        self.detached_holder_at(&recipient, &address.hash).await
+    }
+
+    /// Returns who stands for the reader of an email that went to the id at this address, if the id no longer does.
+    pub(super) async fn detached_holder_at(
+        &self,
+        recipient: &RecipientRef,
+        address_hash: &str,
+    ) -> Result<Option<RecipientRef>> {
+        let secret = &self.platform.secret;
+        let holder = RetainedOptOuts::detached_holder(secret, recipient, address_hash);
         if self.read(&holder).await?.is_some() {
             return Ok(Some(holder));
         }
-        let removals =
-            self.platform.vault.get(Removals::key(&self.platform.secret, &scope.owner, &recipient.recipient));
-        let removals: Removals = removals.await.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default();
-        if removals.deleted_at.is_none() {
+        let read =
+            self.platform.vault.get::<Removals>(Removals::key(secret, &recipient.owner, &recipient.recipient)).await;
+        if read.or_else(StoreError::absent_if_missing_key)?.is_none_or(|removals| removals.deleted_at.is_none()) {
             return Ok(None);
         }
-        let held = self.address_hashes(&self.load_profile(scope).await?);
-        let known = self.known_addresses(&[recipient]).await?.concat();
-        Ok((!held.is_empty() && !held.contains(hash) && !known.contains(hash)).then_some(holder))
+        let profile =
+            self.load_profile(&PreferenceScope::of_recipient(recipient)).await.or_else(absent_if_unreadable)?;
+        let known = self.known_addresses(std::slice::from_ref(recipient)).await?.concat();
+        let is_own = self.address_hashes(&profile).iter().chain(&known).any(|hash| hash == address_hash);
+        Ok((profile.has_address() && !is_own).then_some(holder))
     }
 
     /// Applies a change that is made on an email's page to the detached holder of its address. Call it before storing
