@@ -19,7 +19,8 @@ const FAILURE_COLUMNS: &[&str] = &["status", "statuscode", "code", "smtpcode", "
 const PERMANENT_KIND_NAMES: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
 
 const NOT_OPTED_OUT_WARNING: &str = "says that the contact has not opted out, so the row was skipped";
-const UNCONFIRMED_WARNING: &str = "suggests that the contact has not opted out, but the address is suppressed";
+const UNCONFIRMED_WARNING: &str =
+    "suggests that the contact has not opted out, but the address is suppressed; `suppressions remove` undoes that";
 const TEMPORARY_SKIPPED_WARNING: &str = "reports a temporary failure and the row has no end, so it was skipped";
 const TEMPORARY_IMPORTED_WARNING: &str = "reports a temporary failure, but the row's kind suppresses it without an end";
 const IGNORED_EXPIRY_WARNING: &str =
