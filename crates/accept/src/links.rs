@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use belfry_core::crypto::links::{LinkPayload, LinkedAddress, SealingKey, open_link};
+use belfry_core::crypto::links::{EMAIL_LINK_TTL, LinkPayload, LinkedAddress, SealingKey, open_link};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::tracked_links::TrackedLink;
 use belfry_core::message::EmailMessage;
@@ -23,10 +22,6 @@ use belfry_templates::inputs::{RecipientLinks, RenderInputs};
 use belfry_templates::tracking::{Tracking, add_tracking};
 
 use super::address_slot::AddressSlot;
-
-/// How long the link in an email can change preferences. Unsubscribing never expires, because it must still work for
-/// someone who finds the email years later.
-const PREFERENCES_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
 
 /// Encrypts and decrypts link tokens.
 pub struct LinkSealer {
@@ -84,7 +79,7 @@ impl LinkSealer {
                 locale: inputs.locale.clone(),
                 brand: inputs.brand.as_ref().map(|brand| brand.id.clone()),
                 is_workspace: inputs.brand.as_ref().is_some_and(|brand| brand.workspace),
-                expires_at: now.plus(PREFERENCES_LINK_TTL),
+                expires_at: now.plus(EMAIL_LINK_TTL),
                 delivery: id.map(|id| DeliveryId::new(id, slot.channel.name(), &slot.name)),
             })
         };

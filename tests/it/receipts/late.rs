@@ -75,6 +75,31 @@ fn a_new_unsubscribe_at_sendgrid_applies_after_a_lift_and_a_repeat_does_not() {
 }
 
 #[test]
+fn an_unsubscribe_at_sendgrid_does_not_reach_the_next_owner_of_the_id() {
+    for (is_reused, has_record) in [(false, true), (true, true), (true, false)] {
+        let fixture = ReceiptFixture::new(&format!("kind = 'sendgrid'\npublic_key = '{SENDGRID_KEY}'"), "");
+        let server = &fixture.server;
+        let to_id = merge_objects(email_request("marketing", ""), json!({"to": {"recipient": "7"}}));
+        server.put("/v1/recipients/7", &json!({"email": "ann@example.com"}));
+        let (_, email) = fixture.submit_until_accepted(&to_id);
+        if !has_record {
+            server.put("/v1/preferences/7", &json!({"every": {"sms": false}}));
+            while server.post("/v1/erasures", "-", &json!({"recipient": "7"}))["done"] == false {}
+        } else if is_reused {
+            assert_eq!(server.call("DELETE", "/v1/recipients/7", None, None).0, 204);
+        }
+        server.put("/v1/recipients/7", &json!({"email": "bob@example.com"}));
+
+        let echoed = serde_json::from_str::<Value>(&email.header("X-SMTPAPI").unwrap()).unwrap()["unique_args"].take();
+        let event = json!({"event": "unsubscribe", "email": email.to[0], "timestamp": 1, "sg_event_id": "first"});
+        fixture.post_ok(&sign_requests("sendgrid", SENDGRID_KEY, &[json!([merge_objects(event, echoed)])]).calls[0]);
+        assert!(is_suppressed(&fixture, "ann"));
+        let is_sent = server.post("/v1/notifications", "bob", &to_id)["state"] != "suppressed";
+        assert_eq!(is_sent, is_reused, "{has_record}");
+    }
+}
+
+#[test]
 fn a_complaint_applies_to_the_address_of_its_own_send() {
     with_fixture_on_both_stores(|fixture| {
         send_to_both_addresses(&fixture.server, "ann", ["old@example.com", "new@example.com"]);

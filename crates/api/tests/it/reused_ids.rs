@@ -1,5 +1,7 @@
 //! What the choices of an id's next owner do to messages that name only an address of the previous one.
 
+use std::time::Duration;
+
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -26,6 +28,7 @@ async fn page_of_id(tracker: &Tracker, address: &str) -> String {
 }
 
 async fn give_id_to_bob(tracker: &Tracker) {
+    tracker.app.clock.advance(Duration::from_secs(1));
     tracker.ok("PUT /v1/recipients/ann", json!({"email": "bob@example.com"})).await;
 }
 
@@ -151,45 +154,61 @@ async fn an_id_that_keeps_or_gets_back_one_of_its_addresses_still_decides_at_the
 }
 
 #[tokio::test]
-async fn the_page_of_an_old_email_still_decides_at_its_address() {
-    for profile in [json!({"email": "bob@example.com"}), json!({"phone": "+46701234567"})] {
+async fn the_pages_of_an_old_email_act_for_its_address_and_not_for_the_next_owner() {
+    for (is_erasure, had_opted_out) in [(false, false), (false, true), (true, false), (true, true)] {
         let tracker = Tracker::new().await;
         let page = page_of_id(&tracker, "ann@example.com").await;
         let form = format!("{page}/preferences");
-        remove_ann(&tracker, false).await;
-        tracker.ok("PUT /v1/recipients/ann", profile.clone()).await;
-        visit(&tracker.app, Method::POST, &form, TURN_OFF).await;
-        tracker.ok("PUT /v1/recipients/ann/block", json!({"reason": "Fraud"})).await;
-        assert_eq!(reach_ann(&tracker).await, [false, true], "{profile}");
-        visit(&tracker.app, Method::POST, &form, TURN_ON).await;
-        assert_eq!(reach_ann(&tracker).await, [true, true], "{profile}");
-        assert_eq!(preference_record_count(&tracker), 2, "the id's preferences and block");
+        if had_opted_out {
+            visit(&tracker.app, Method::POST, &page, ONE_CLICK).await;
+        }
+        remove_ann(&tracker, is_erasure).await;
+        give_id_to_bob(&tracker).await;
+        let consent = json!({"category": "mentions", "channel": "email"});
+        tracker.ok("POST /v1/preferences/ann/resubscribe", consent).await;
+        for is_bob_on in [true, false] {
+            let preferences = json!({"categories": {"mentions": {"email": is_bob_on}},
+                "quiet_hours": {"start": "01:23", "end": "01:24"}});
+            tracker.ok("PATCH /v1/preferences/ann", preferences).await;
+            assert!(!visit(&tracker.app, Method::GET, &form, None).await.text.contains("01:23"));
+            for (path, action, is_ann_on) in [
+                (&page, Some("action=resubscribe"), true),
+                (&form, TURN_OFF, false),
+                (&form, TURN_ON, true),
+                (&page, ONE_CLICK, false),
+            ] {
+                let case = format!("{action:?}: {is_erasure} {had_opted_out} {is_bob_on}");
+                visit(&tracker.app, Method::POST, path, action).await;
+                assert_eq!(reach_ann(&tracker).await, [is_ann_on, true], "{case}");
+                assert_eq!(
+                    is_sent(&tracker, to_ann(email_of_category("mentions", "bob@example.com"))).await,
+                    is_bob_on,
+                    "{case}"
+                );
+            }
+        }
     }
 }
 
 #[tokio::test]
-async fn an_unsubscribe_of_the_previous_owner_is_lifted_on_their_page_or_with_its_suppression() {
-    for way in ["page", "suppression", "copy"] {
-        let tracker = Tracker::new().await;
-        let page = page_of_id(&tracker, "ann@example.com").await;
-        visit(&tracker.app, Method::POST, &page, ONE_CLICK).await;
-        remove_ann(&tracker, false).await;
-        give_id_to_bob(&tracker).await;
-        if way == "copy" {
-            let consent = json!({"category": "mentions", "channel": "email"});
-            tracker.ok("POST /v1/preferences/ann/resubscribe", consent).await;
-        }
-        assert_eq!(reach_ann(&tracker).await, [false, true], "{way}");
-        let listed = tracker.app.get("/v1/suppressions").await;
-        assert_eq!(listed.text.contains("example.com"), way != "copy", "{}", listed.text);
-        if way == "page" {
-            visit(&tracker.app, Method::POST, &page, Some("action=resubscribe")).await;
-        } else {
-            let id = listed.json()["data"][0]["id"].as_str().unwrap().to_owned();
-            tracker.ok(&format!("DELETE /v1/suppressions/{id}"), Value::Null).await;
-        }
-        assert_eq!(reach_ann(&tracker).await, [true, true], "{way}");
+async fn the_id_and_the_old_address_each_keep_an_unsubscribe_and_an_erasure_leaves_no_mask() {
+    let tracker = Tracker::new().await;
+    let to_bob = to_ann(email_of_category("mentions", "bob@example.com"));
+    visit(&tracker.app, Method::POST, &page_of_id(&tracker, "work@example.com").await, ONE_CLICK).await;
+    remove_ann(&tracker, false).await;
+    give_id_to_bob(&tracker).await;
+    assert!(!is_sent(&tracker, to_bob.clone()).await);
+    assert!(tracker.app.get("/v1/suppressions").await.text.contains("example.com"));
+    erase(&tracker, "ann").await;
+    let listed = tracker.app.get("/v1/suppressions").await;
+    assert!(!listed.text.contains("example.com"), "{}", listed.text);
+    assert_eq!(reach_ann(&tracker).await, [false, true]);
+
+    for entry in listed.json()["data"].as_array().unwrap() {
+        tracker.ok(&format!("DELETE /v1/suppressions/{}", entry["id"].as_str().unwrap()), Value::Null).await;
     }
+    assert_eq!(reach_ann(&tracker).await, [true, true]);
+    assert!(is_sent(&tracker, to_bob).await);
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -23,6 +24,10 @@ pub const MAX_TOKEN_BYTES: usize = 2048;
 /// Length of the token prefix that identifies the sealing key.
 const KEY_ID_LEN: usize = 4;
 const KEY_BYTES: usize = 32;
+
+/// How long the link in an email can change preferences. Unsubscribing never expires, because it must still work for
+/// someone who finds the email years later. A link's expiry also tells its age, so this must not change.
+pub const EMAIL_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
 
 /// The content of a link: the recipient or address that it acts for, and the context of its message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,8 +12,6 @@ use crate::ports::preferences::{Block, PreferenceRecord, RecipientRef};
 pub const MAX_HASHES: usize = 16;
 /// Marks a former address in the stored list. Version 0.7 keeps such an entry, and finds no unsubscribe for it.
 const FORMER_PREFIX: &str = "@";
-/// Begins the hash of a detached holder, which has the form of a person's.
-const DETACHED_PREFIX: &str = "00000000";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetainedOptOuts {
@@ -59,13 +57,8 @@ impl RetainedOptOuts {
     #[must_use]
     pub fn detached_holder(secret: &Secret, recipient: &RecipientRef, address_hash: &str) -> RecipientRef {
         let person = Self::person_hash(secret, recipient);
-        let hash = hex(&secret.hash(&["detached holder", &person, address_hash].map(str::as_bytes))[..12]);
-        Self::location_of_hash(&recipient.owner, format!("{DETACHED_PREFIX}{hash}"))
-    }
-
-    #[must_use]
-    pub fn is_detached_holder(person_hash: &str) -> bool {
-        person_hash.starts_with(DETACHED_PREFIX)
+        let hash = hex(&secret.hash(&["detached holder", &person, address_hash].map(str::as_bytes))[..16]);
+        Self::location_of_hash(&recipient.owner, hash)
     }
 
     /// Whether the person, who has these preferences, has any opt-out or a block.

@@ -71,7 +71,7 @@ impl PreferenceService {
     /// connects their preferences with the email's address.
     pub(super) async fn remember_address_of_page(&self, scope: &PreferenceScope) -> Result<()> {
         let (Some(recipient), Some(address)) = (scope.recipient_ref(), &scope.address) else { return Ok(()) };
-        if self.load_profile(scope).await?.email.is_some() || self.detached_holder_of_page(scope).await?.is_some() {
+        if self.load_profile(scope).await?.email.is_some() {
             return Ok(());
         }
         self.add_recent_addresses(&recipient, std::slice::from_ref(&address.hash)).await
@@ -114,7 +114,14 @@ impl PreferenceService {
     }
 
     pub(crate) async fn find_former_holders(&self, owner: &Owner, addresses: &[&str]) -> Vec<Result<FormerHolders>> {
-        let hashes = Vec::from_iter(addresses.iter().map(|address| self.hash_address(address)));
+        self.former_holders_by_hash(owner, addresses.iter().map(|address| self.hash_address(address)).collect()).await
+    }
+
+    pub(super) async fn former_holders_by_hash(
+        &self,
+        owner: &Owner,
+        hashes: Vec<String>,
+    ) -> Vec<Result<FormerHolders>> {
         let locations = hashes.iter().map(|hash| RetainedOptOuts::location_of_hash(owner, hash.clone())).collect();
         let lists = self.store.get_preferences(locations).await.into_iter().zip(hashes);
         lists
@@ -159,7 +166,7 @@ impl PreferenceService {
     }
 
     /// The person's oldest addresses make room, because every message to their id reads the list.
-    pub(super) async fn link(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
+    async fn link(&self, recipient: &RecipientRef, address_hashes: &[String]) -> Result<()> {
         if address_hashes.is_empty() {
             return Ok(());
         }
@@ -212,7 +219,7 @@ impl PreferenceService {
         .await
     }
 
-    pub(super) async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
+    async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
         let (retained, preferences) = try_join(self.retained(recipient), self.readable_preferences(recipient)).await?;
         Ok(retained.stops_messages(&preferences))
     }

@@ -40,9 +40,9 @@ impl PreferenceService {
     pub async fn link_snapshot<'a>(&self, link: &LinkPayload, scope: &'a PreferenceScope) -> Result<Snapshot<'a>> {
         let mut snapshot = self.snapshot(scope).await?;
         self.show_exceptions(&mut snapshot).await?;
-        if let Some(email) = link.email.as_deref() {
-            let ids = holders_of(&*self.recipients, &scope.owner, &[email]).await?.concat();
-            let former = self.find_former_holders(&scope.owner, &[email]).await.remove(0);
+        if let Some(address) = link.address.as_ref().filter(|_| link.email.is_some() || link.recipient.is_none()) {
+            let ids = holders_of(&*self.recipients, &scope.owner, link.email.as_deref().as_slice()).await?.concat();
+            let former = self.former_holders_by_hash(&scope.owner, vec![address.hash.clone()]).await.remove(0);
             let holders = self.deciding_holders(&scope.owner, ids, former).await?;
             let reads = Vec::from_iter(holders.into_iter().map(|holder| self.load_holder(link, holder)));
             snapshot.holders = try_join_all(reads).await?;

@@ -168,8 +168,6 @@ impl PreferenceService {
         change: impl Fn(Preferences) -> Option<Preferences> + Send + Sync,
     ) -> Result<ChangeOutcome> {
         let Some(recipient) = scope.recipient_ref() else { return Ok(ChangeOutcome::NotStored) };
-        let apply = |preferences| change(preferences).unwrap_or_default();
-        self.change_detached_holder(scope, &apply).await?;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
             let previous = self.read(&recipient).await?;
@@ -204,7 +202,7 @@ impl PreferenceService {
                     self.clear_retained_preferences(&recipient).await?;
                 }
                 if self.settle_former_addresses(&recipient).await? {
-                    self.end_exceptions(&recipient, &apply).await?;
+                    self.end_exceptions(&recipient, &|preferences| change(preferences).unwrap_or_default()).await?;
                 }
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }

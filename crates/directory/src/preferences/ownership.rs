@@ -27,25 +27,16 @@ impl PreferenceService {
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
         let maker = maker.filter(|_| entry.kind == SuppressionKind::Unsubscribe && entry.channel == ChannelKind::Email);
-        let mut makers = Vec::from_iter(maker.cloned());
-        if let Some(maker) = maker {
-            // The id may have a new owner, whose consent must not lift this.
-            if let Some(reader) = self.detached_holder_at(maker, &entry.address_hash).await? {
-                self.link(&reader, std::slice::from_ref(&entry.address_hash)).await?;
-                makers.push(reader);
-            }
-            if self.platform.format_permits("recording who unsubscribed").await {
-                entry.people =
-                    makers.iter().map(|maker| RetainedOptOuts::person_hash(&self.platform.secret, maker)).collect();
-            }
+        if let Some(maker) = maker
+            && self.platform.format_permits("recording who unsubscribed").await
+        {
+            entry.people = [RetainedOptOuts::person_hash(&self.platform.secret, maker)].into();
         }
         let result = write_or_widen(&*self.suppressions, owner, entry, on_conflict).await?;
-        if let PutSuppressionResult::Stored(stored) = &result {
-            for maker in &makers {
-                self.follow_unsubscribes(maker, &stored.address_hash).await?;
-                if self.settle_former_addresses(maker).await? {
-                    self.withdraw_consents(maker, stored.category.as_deref()).await?;
-                }
+        if let (PutSuppressionResult::Stored(stored), Some(maker)) = (&result, maker) {
+            self.follow_unsubscribes(maker, &stored.address_hash).await?;
+            if self.settle_former_addresses(maker).await? {
+                self.withdraw_consents(maker, stored.category.as_deref()).await?;
             }
         }
         Ok(result)
@@ -65,36 +56,32 @@ impl PreferenceService {
         if entry.belongs_to_address() {
             makers.extend(self.holders_who_unsubscribed(scope, entry).await?);
         }
-        if let Some(reader) = self.detached_holder_of_page(scope).await? {
-            makers.remove(&RetainedOptOuts::person_hash(&self.platform.secret, &reader));
-        }
         for person in makers.into_iter().filter(|person| *person != own_hash && person != UNKNOWN_PERSON) {
-            let mut copy = SuppressionEntry { address_hash: person.clone(), people: BTreeSet::new(), ..entry.clone() };
-            if RetainedOptOuts::is_detached_holder(&person) {
-                // No erasure would find the copy.
-                copy.redact();
+            // A reused id got its copies when it left its addresses, and its next owner may have lifted them.
+            let followed =
+                self.retained(&RetainedOptOuts::location_of_hash(&scope.owner, person.clone())).await?.address_hashes;
+            if followed.contains(&entry.address_hash) || !followed.contains(&person) {
+                self.copy_unsubscribe(&scope.owner, &person, entry.clone()).await?;
             }
-            let now = self.platform.clock.now();
-            if restore_entry(&*self.suppressions, &scope.owner, copy.clone(), now).await?.is_none() {
-                write_or_widen(&*self.suppressions, &scope.owner, copy, OnConflict::KeepLonger).await?;
-            }
-            self.follow_unsubscribes(&RetainedOptOuts::location_of_hash(&scope.owner, person.clone()), &person).await?;
         }
         Ok(())
     }
 
-    /// For an unsubscribe that does not say who made it, returns who may have: those at the scope's address, and the id's
-    /// previous owner.
-    async fn holders_who_unsubscribed(&self, scope: &PreferenceScope, entry: &SuppressionEntry) -> Result<Vec<String>> {
-        let detached =
-            |recipient| RetainedOptOuts::detached_holder(&self.platform.secret, &recipient, &entry.address_hash);
-        let mut holders = Vec::from_iter(scope.recipient_ref().map(detached));
-        if let Some(mailbox) = self.load_profile(scope).await?.email {
-            let ids = holders_of(&*self.recipients, &scope.owner, &[&mailbox.email.0]).await?.concat();
-            holders.extend(ids.into_iter().map(|recipient| RecipientRef { owner: scope.owner.clone(), recipient }));
+    /// Gives the person with this hash an unsubscribe that no longer depends on its address.
+    pub(super) async fn copy_unsubscribe(&self, owner: &Owner, person: &str, entry: SuppressionEntry) -> Result<()> {
+        let copy = SuppressionEntry { address_hash: person.to_owned(), people: BTreeSet::new(), ..entry };
+        if restore_entry(&*self.suppressions, owner, copy.clone(), self.platform.clock.now()).await?.is_none() {
+            write_or_widen(&*self.suppressions, owner, copy, OnConflict::KeepLonger).await?;
         }
+        self.follow_unsubscribes(&RetainedOptOuts::location_of_hash(owner, person.to_owned()), person).await
+    }
+
+    /// For an unsubscribe that does not say who made it, returns those at the scope's address who may have.
+    async fn holders_who_unsubscribed(&self, scope: &PreferenceScope, entry: &SuppressionEntry) -> Result<Vec<String>> {
+        let Some(mailbox) = self.load_profile(scope).await?.email else { return Ok(Vec::new()) };
         let mut people = Vec::new();
-        for holder in holders {
+        for id in holders_of(&*self.recipients, &scope.owner, &[&mailbox.email.0]).await?.concat() {
+            let holder = RecipientRef { owner: scope.owner.clone(), recipient: id };
             if self.retained(&holder).await?.address_hashes.contains(&entry.address_hash) {
                 people.push(RetainedOptOuts::person_hash(&self.platform.secret, &holder));
             }

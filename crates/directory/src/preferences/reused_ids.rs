@@ -2,17 +2,16 @@
 //! choices must neither stop nor release messages to those addresses. Each is therefore handed to a *detached holder*:
 //! a former holder without an id, who has what the id had turned off until then.
 
+use belfry_core::crypto::links::{EMAIL_LINK_TTL, LinkPayload};
 use belfry_core::policy::recent_addresses::RecentAddresses;
-use belfry_core::policy::removals::Removals;
 use belfry_core::policy::retained::{Link, RetainedOptOuts};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{Block, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
 use belfry_core::ports::suppressions::SuppressionEntry;
-use belfry_core::store_rules::suppressions::people_of_both;
+use belfry_domain::UnixMs;
 use belfry_domain::exceptions::switches_at_address;
-use belfry_domain::preferences::Preferences;
 use futures::future::{join, try_join_all};
 
 use super::{PreferenceScope, PreferenceService, Result, absent_if_unreadable};
@@ -22,6 +21,7 @@ use crate::suppressions::update_entry;
 impl PreferenceService {
     /// Detaches the former addresses of the ids that these writes give to someone else, and returns those writes. Call
     /// it before them, and again with its result afterwards, because a change of preferences may have come between.
+    /// It makes two reads for each batch of profiles that get their first address.
     pub(crate) async fn detach_reused_ids(&self, owner: &Owner, changes: &[ProfileSwap]) -> Result<Vec<ProfileSwap>> {
         let gets_first_address = |ProfileSwap { recipient, expected, new }: &&ProfileSwap| {
             !expected.has_address() && new.has_address() && !is_guest(recipient)
@@ -65,17 +65,18 @@ impl PreferenceService {
         let preferences = self.readable_preferences(recipient).await?;
         let retained = self.retained(recipient).await?;
         if retained.stops_messages(&preferences) {
-            let unsubscribes = self.load_suppressions(&PreferenceScope::of_recipient(recipient), &[]).await?;
+            let mut unsubscribes = self.load_suppressions(&PreferenceScope::of_recipient(recipient), &[]).await?;
+            unsubscribes.retain(|entry| !entry.is_expired(self.platform.clock.now()));
             let opt_outs = RetainedOptOuts {
-                address_hashes: retained.address_hashes,
-                former_addresses: Vec::new(),
                 preferences: switches_at_address(&preferences),
-                // No erasure would find the reason.
+                // No erasure finds a detached holder, so it has nothing that describes the person.
                 block: retained.block.map(|block| Block { reason: None, ..block }),
+                ..RetainedOptOuts::default()
             };
             for hash in &retained.former_addresses {
                 self.hand_over(recipient, hash, &opt_outs, &unsubscribes).await?;
             }
+            self.leave_unsubscribed_addresses(recipient, &retained.address_hashes, unsubscribes).await?;
         }
         self.unlink(recipient, &retained.former_addresses).await?;
         self.remove_recent_addresses(recipient).await
@@ -99,22 +100,38 @@ impl PreferenceService {
         }
         let holder = RetainedOptOuts::detached_holder(secret, recipient, address_hash);
         let heir = RetainedOptOuts::person_hash(secret, &holder);
-        if self.platform.format_permits("recording who unsubscribed").await {
-            for entry in unsubscribes {
-                let shared = SuppressionEntry { people: [heir.clone()].into(), ..entry.clone() };
-                let share = |stored: &mut SuppressionEntry| stored.people = people_of_both(stored, &shared);
-                update_entry(&*self.suppressions, owner, entry.clone(), share).await?;
-            }
-        }
         let former_addresses = vec![address_hash.to_owned()];
         let inherited = RetainedOptOuts { former_addresses, ..opt_outs.clone() };
         self.update_retained(&holder, &|retained| retained.clone_from(&inherited)).await?;
         self.update_record(&RetainedOptOuts::former_holder(owner, &heir, address_hash), &|_, _| exceptions.clone())
             .await?;
+        for mut entry in unsubscribes.iter().filter(|entry| entry.address_hash != address_hash).cloned() {
+            entry.redact();
+            self.copy_unsubscribe(owner, &heir, entry).await?;
+        }
         let link = Link::to(secret, &holder);
         self.update_list(&RetainedOptOuts::location_of_hash(owner, address_hash.to_owned()), &|links| {
             links.retain(|listed| listed.person != person && *listed != link);
             links.push(link.clone());
+        })
+        .await
+    }
+
+    /// The id keeps copies of its unsubscribes, so that its next owner and their addresses no longer affect each other.
+    async fn leave_unsubscribed_addresses(
+        &self,
+        recipient: &RecipientRef,
+        hashes: &[String],
+        unsubscribes: Vec<SuppressionEntry>,
+    ) -> Result<()> {
+        let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
+        for entry in unsubscribes.into_iter().filter(|entry| entry.address_hash != person) {
+            self.copy_unsubscribe(&recipient.owner, &person, entry.clone()).await?;
+            // An erasure of the id will no longer find it.
+            update_entry(&*self.suppressions, &recipient.owner, entry, SuppressionEntry::redact).await?;
+        }
+        self.update_retained(recipient, &|retained| {
+            retained.address_hashes.retain(|hash| *hash == person || !hashes.contains(hash));
         })
         .await
     }
@@ -124,64 +141,36 @@ impl PreferenceService {
         for hash in hashes {
             let holder = RetainedOptOuts::detached_holder(&self.platform.secret, recipient, hash);
             if self.read(&holder).await?.is_some() {
-                self.forget_detached_holder(&holder, hash).await?;
+                for copy in self.load_suppressions(&PreferenceScope::of_recipient(&holder), &[]).await? {
+                    self.suppressions.remove_suppression(&holder.owner, copy.id(&holder.owner)).await?;
+                }
+                self.unlink(&holder, std::slice::from_ref(hash)).await?;
+                self.store.remove_preferences(&holder).await?;
             }
         }
         Ok(())
     }
 
-    async fn forget_detached_holder(&self, holder: &RecipientRef, address_hash: &str) -> Result<()> {
-        self.unlink(holder, &[address_hash.to_owned()]).await?;
-        self.store.remove_preferences(holder).await
-    }
-
-    pub(super) async fn detached_holder_of_page(&self, scope: &PreferenceScope) -> Result<Option<RecipientRef>> {
-        let (Some(recipient), Some(address)) = (scope.recipient_ref(), &scope.address) else { return Ok(None) };
-        self.detached_holder_at(&recipient, &address.hash).await
-    }
-
-    /// Returns who stands for the reader of an email that went to the id at this address, if the id no longer does.
-    pub(super) async fn detached_holder_at(
-        &self,
-        recipient: &RecipientRef,
-        address_hash: &str,
-    ) -> Result<Option<RecipientRef>> {
-        let secret = &self.platform.secret;
-        let holder = RetainedOptOuts::detached_holder(secret, recipient, address_hash);
-        if self.read(&holder).await?.is_some() {
-            return Ok(Some(holder));
-        }
-        let read =
-            self.platform.vault.get::<Removals>(Removals::key(secret, &recipient.owner, &recipient.recipient)).await;
-        if read.or_else(StoreError::absent_if_missing_key)?.is_none_or(|removals| removals.deleted_at.is_none()) {
-            return Ok(None);
-        }
+    /// Whether the id may have passed to someone else since an email went to it at this address. The email's reader
+    /// then acts for the address alone.
+    pub async fn has_new_owner(&self, recipient: &RecipientRef, address_hash: &str, sent_at: UnixMs) -> Result<bool> {
         let profile =
             self.load_profile(&PreferenceScope::of_recipient(recipient)).await.or_else(absent_if_unreadable)?;
-        let known = self.known_addresses(std::slice::from_ref(recipient)).await?.concat();
-        let is_own = self.address_hashes(&profile).iter().chain(&known).any(|hash| hash == address_hash);
-        Ok((profile.has_address() && !is_own).then_some(holder))
+        let is_listed = |hashes: Vec<String>| hashes.iter().any(|hash| hash == address_hash);
+        if is_listed(self.address_hashes(&profile))
+            || is_listed(self.known_addresses(std::slice::from_ref(recipient)).await?.concat())
+        {
+            return Ok(false);
+        }
+        let holder = RetainedOptOuts::detached_holder(&self.platform.secret, recipient, address_hash);
+        Ok((profile.has_address() && !profile.existed_at(sent_at)) || self.read(&holder).await?.is_some())
     }
 
-    /// Applies a change that is made on an email's page to the detached holder of its address. Call it before storing
-    /// the change for the id, because a repeated form finds nothing to change after that.
-    pub(super) async fn change_detached_holder(
-        &self,
-        scope: &PreferenceScope,
-        change: &(dyn Fn(Preferences) -> Preferences + Sync),
-    ) -> Result<()> {
-        let (Some(holder), Some(address)) = (self.detached_holder_of_page(scope).await?, &scope.address) else {
-            return Ok(());
+    /// Whether an email's link must no longer act for its recipient. See [`Self::has_new_owner`].
+    pub async fn is_link_of_previous_owner(&self, link: &LinkPayload) -> Result<bool> {
+        let (Some(recipient), Some(address)) = (PreferenceScope::of_link(link).recipient_ref(), &link.address) else {
+            return Ok(false);
         };
-        let apply = |retained: &mut RetainedOptOuts| {
-            retained.preferences = switches_at_address(&change(retained.preferences.clone()));
-        };
-        self.update_retained(&holder, &apply).await?;
-        if self.has_opt_outs(&holder).await? {
-            self.link(&holder, std::slice::from_ref(&address.hash)).await?;
-            self.end_exceptions(&holder, change).await
-        } else {
-            self.forget_detached_holder(&holder, &address.hash).await
-        }
+        self.has_new_owner(&recipient, &address.hash, link.expires_at.minus(EMAIL_LINK_TTL)).await
     }
 }

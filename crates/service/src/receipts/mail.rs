@@ -151,7 +151,7 @@ impl ReceiptService {
             && event.suppression_kind().is_some()
         {
             // The person may have been erased, so not even a mask of the address is stored.
-            return self.suppress_for(&event, origin, REDACTED_ADDRESS).await;
+            return self.suppress_for(&event, origin, REDACTED_ADDRESS, None).await;
         }
         Ok(ReceiptOutcome::NotFound)
     }
@@ -179,7 +179,7 @@ impl ReceiptService {
         }
         let Some(notification) = self.find_notification(delivery).await? else { return Ok(ReceiptOutcome::NotFound) };
         let origin = MailOrigin::new(&self.platform.secret, &notification, delivery, send);
-        self.suppress_for(mail_event, origin, delivery.address_of_send(send).1).await
+        self.suppress_for(mail_event, origin, delivery.address_of_send(send).1, Some(&notification)).await
     }
 
     async fn record_engagement(

@@ -11,10 +11,12 @@ use belfry_core::observe::{BounceIgnoredReason, ProviderEvent, TelemetryEvent};
 use belfry_core::policy::bounces::UNRESOLVED_ADDRESS_SUPPRESSION;
 use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::mail_receipts::{MailStatus, ReceiptOutcome};
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
 use belfry_domain::suppression::SuppressionKind;
-use belfry_domain::{ChannelKind, ReasonCode, UnixMs};
+use belfry_domain::{ChannelKind, Notification, ReasonCode, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::ReceiptService;
@@ -65,12 +67,31 @@ impl MailEvent<'_> {
 }
 
 impl ReceiptService {
+    /// Returns who made an unsubscribe, unless their id has passed to someone else. Without the notification, only the
+    /// hash of the id is known.
+    async fn find_maker(
+        &self,
+        owner: &Owner,
+        entry: &SuppressionEntry,
+        person: Option<String>,
+        notification: Option<&Notification>,
+    ) -> Result<Option<RecipientRef>, StoreError> {
+        let Some(person) = person.filter(|_| entry.kind == SuppressionKind::Unsubscribe) else { return Ok(None) };
+        let maker = match notification.and_then(|notification| notification.recipient.clone()) {
+            Some(recipient) => RecipientRef { owner: owner.clone(), recipient },
+            None => RetainedOptOuts::location_of_hash(owner, person),
+        };
+        let sent_at = notification.map_or(entry.since, |notification| notification.created_at);
+        Ok((!self.preferences.has_new_owner(&maker, &entry.address_hash, sent_at).await?).then_some(maker))
+    }
+
     /// Stores the suppression that the event calls for, once.
     pub(super) async fn suppress_for(
         &self,
         event: &MailEvent<'_>,
         origin: MailOrigin,
         address_mask: &str,
+        notification: Option<&Notification>,
     ) -> Result<ReceiptOutcome, StoreError> {
         let Some(kind) = event.suppression_kind() else { return Ok(ReceiptOutcome::Ignored) };
         let MailOrigin { owner, category, brand, address_hash, person } = origin;
@@ -97,7 +118,7 @@ impl ReceiptService {
             }
             _ => {}
         }
-        let maker = person.map(|hash| RetainedOptOuts::location_of_hash(&owner, hash));
+        let maker = self.find_maker(&owner, &entry, person, notification).await?;
         let result = self.preferences.store_suppression(&owner, entry, maker.as_ref(), OnConflict::KeepLonger).await?;
         if matches!(result, PutSuppressionResult::TooMany) {
             let provider = event.provider.to_owned();

@@ -56,9 +56,13 @@ pub fn invalid_link_page(headers: &HeaderMap) -> Response {
 impl<'a> RecipientPage<'a> {
     /// Verifies the link's token and loads its brand. The error is the 404 page to respond with.
     pub async fn open(api: &'a Api, token: &str, headers: &HeaderMap, kind: PageKind) -> Result<Self, Box<Response>> {
-        let Some(link) = api.deps.services.link_sealer.open(token) else {
+        let Some(mut link) = api.deps.services.link_sealer.open(token) else {
             return Err(Box::new(invalid_link_page(headers)));
         };
+        // A failed read must not prevent an unsubscribe. Every other action fails at its own read of the profile.
+        if api.call_store_raw("preferences", api.deps.preferences.is_link_of_previous_owner(&link)).await == Ok(true) {
+            link.recipient = None;
+        }
         let translations = select_translations(link.locale.as_deref(), headers);
         let (link_href, preferences_href) = match kind {
             PageKind::Link => (token.to_owned(), format!("{token}/preferences")),
