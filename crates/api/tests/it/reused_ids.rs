@@ -253,3 +253,31 @@ async fn an_unsubscribe_from_an_old_email_outlasts_the_next_owners_consent() {
         assert_unaffected(&tracker, &bobs_page, [false, true], "a later unsubscribe").await;
     }
 }
+
+#[tokio::test]
+async fn an_old_email_lifts_no_opt_out_of_a_next_owner_who_has_left_too() {
+    for way in ["deletion", "erasure", "cleared"] {
+        let tracker = Tracker::new().await;
+        let page = page_of_id(&tracker, "ann@example.com").await;
+        remove_ann(&tracker, true).await;
+        give_id_to_bob(&tracker).await;
+        opt_out(&tracker, "ann").await;
+        match way {
+            "cleared" => drop(tracker.ok("PUT /v1/recipients/ann", json!({})).await),
+            _ => remove_ann(&tracker, way == "erasure").await,
+        }
+        visit(&tracker.app, Method::POST, &page, Some("action=resubscribe")).await;
+        assert!(!is_sent(&tracker, to_ann(email_of_category("mentions", "bob@example.com"))).await, "{way}");
+    }
+}
+
+#[tokio::test]
+async fn an_email_from_before_a_profile_without_addresses_still_acts_for_the_id() {
+    let tracker = Tracker::new().await;
+    remove_ann(&tracker, true).await;
+    let page = page_of_id(&tracker, "ann@example.com").await;
+    tracker.app.clock.advance(Duration::from_secs(1));
+    tracker.ok("PUT /v1/recipients/ann", json!({"locale": "en"})).await;
+    visit(&tracker.app, Method::POST, &page, ONE_CLICK).await;
+    assert!(!is_sent(&tracker, to_ann(email_of_category("mentions", "work@example.com"))).await);
+}

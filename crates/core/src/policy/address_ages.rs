@@ -34,6 +34,13 @@ impl Profile {
         self.written_at.get(key).is_some_and(|added_at| *added_at > at)
     }
 
+    /// Returns when the profile was created, if it has or has had an address.
+    #[must_use]
+    pub fn owned_since(&self) -> Option<UnixMs> {
+        let has_changed_address = [EMAIL_ADDED, PHONE_ADDED].iter().any(|key| self.written_at.contains_key(*key));
+        self.written_at.get(CREATED).copied().filter(|_| self.has_address() || has_changed_address)
+    }
+
     #[must_use]
     pub fn existed_at(&self, at: UnixMs) -> bool {
         *self != Self::default() && !self.is_added_after(CREATED, at)

@@ -25,6 +25,9 @@ pub struct Removals {
     /// The highest `sequence` that a deleted profile had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_sequence: Option<i64>,
+    /// When the last deleted profile with an address was created. An older email may have gone to someone else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owned_since: Option<UnixMs>,
     /// By the address's keyed hash.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     addresses: BTreeMap<String, UnixMs>,
@@ -49,10 +52,13 @@ impl Removals {
         self.deleted_at.is_none() && self.addresses.is_empty()
     }
 
-    /// Returns only what keeps a late write from storing the profile again, if there is any.
+    /// Returns what outlasts an erasure: what keeps a late write from storing the profile again, and what keeps another
+    /// person's links from lifting the opt-outs.
     #[must_use]
-    pub fn into_sequence(self) -> Option<Self> {
-        self.deleted_sequence.map(|_| Self { addresses: BTreeMap::new(), ..self })
+    pub fn into_erased(self, has_opt_outs: bool) -> Option<Self> {
+        let owned_since = self.owned_since.filter(|_| has_opt_outs);
+        let is_needed = self.deleted_sequence.is_some() || owned_since.is_some();
+        is_needed.then(|| Self { addresses: BTreeMap::new(), owned_since, ..self })
     }
 
     pub fn add_address(&mut self, hash: String, now: UnixMs) {

@@ -219,7 +219,7 @@ impl PreferenceService {
         .await
     }
 
-    async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
+    pub(crate) async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
         let (retained, preferences) = try_join(self.retained(recipient), self.readable_preferences(recipient)).await?;
         Ok(retained.stops_messages(&preferences))
     }

@@ -4,6 +4,7 @@
 
 use belfry_core::crypto::links::{EMAIL_LINK_TTL, LinkPayload};
 use belfry_core::policy::recent_addresses::RecentAddresses;
+use belfry_core::policy::removals::Removals;
 use belfry_core::policy::retained::{Link, RetainedOptOuts};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
@@ -162,8 +163,12 @@ impl PreferenceService {
         {
             return Ok(false);
         }
-        let holder = RetainedOptOuts::detached_holder(&self.platform.secret, recipient, address_hash);
-        Ok((profile.has_address() && !profile.existed_at(sent_at)) || self.read(&holder).await?.is_some())
+        let secret = &self.platform.secret;
+        let removals =
+            self.platform.vault.get::<Removals>(Removals::key(secret, &recipient.owner, &recipient.recipient)).await;
+        let removals = removals.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default();
+        let holder = RetainedOptOuts::detached_holder(secret, recipient, address_hash);
+        Ok(profile.owned_since().max(removals.owned_since) > Some(sent_at) || self.read(&holder).await?.is_some())
     }
 
     /// Whether an email's link must no longer act for its recipient. See [`Self::has_new_owner`].

@@ -6,6 +6,7 @@ use belfry_core::policy::removals::Removals;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::{Profile, ProfileSwap};
 use belfry_core::records::Result;
 use belfry_core::store_deadline;
@@ -14,6 +15,7 @@ use belfry_request::{address, phone};
 use futures::future::try_join_all;
 
 use super::RecipientService;
+use super::guests::is_guest;
 
 impl RecipientService {
     /// Writes are logged, because a store that goes back brings back the messages that they stop.
@@ -30,13 +32,25 @@ impl RecipientService {
         self.platform.vault.replace(self.removals_key(owner, id), mark).await
     }
 
-    /// Keeps the highest sequence of a profile that is about to be deleted or erased.
-    pub async fn note_deleted_sequence(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<()> {
-        let Some(highest) = profile.sequences.values().copied().max() else { return Ok(()) };
+    /// Keeps the highest sequence and the age of a profile that is about to be deleted or erased. A replayed erasure keeps
+    /// no age, because it does not reach [`Self::erase_removals`].
+    pub async fn note_deleted_profile(
+        &self,
+        owner: &Owner,
+        id: &str,
+        profile: &Profile,
+        is_replay: bool,
+    ) -> Result<()> {
+        let highest = profile.sequences.values().copied().max();
+        let owned_since = profile.owned_since().filter(|_| !is_replay && !is_guest(id));
+        if highest.is_none() && owned_since.is_none() {
+            return Ok(());
+        }
         let note = |stored: &mut Option<Removals>| {
             let removals = stored.get_or_insert_default();
             removals.deleted_at = Some(self.platform.clock.now());
-            removals.deleted_sequence = removals.deleted_sequence.max(Some(highest));
+            removals.deleted_sequence = removals.deleted_sequence.max(highest);
+            removals.owned_since = removals.owned_since.max(owned_since);
         };
         self.platform.vault.replace(self.removals_key(owner, id), note).await?;
         store_deadline::renew();
@@ -73,9 +87,13 @@ impl RecipientService {
         Ok(deleted.map(|(id, _)| id.clone()).collect())
     }
 
-    /// For an erasure, which leaves no message or broadcast row that could need the addresses. The sequence stays.
+    /// For an erasure, which leaves no message or broadcast row that could need the addresses.
     pub async fn erase_removals(&self, owner: &Owner, id: &str) -> Result<()> {
-        let erase = |stored: &mut Option<Removals>| *stored = stored.take().and_then(Removals::into_sequence);
+        let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
+        let has_opt_outs = self.preferences.has_opt_outs(&recipient).await?;
+        let erase = |stored: &mut Option<Removals>| {
+            *stored = stored.take().and_then(|removals| removals.into_erased(has_opt_outs))
+        };
         self.platform.vault.replace(self.removals_key(owner, id), erase).await
     }
 

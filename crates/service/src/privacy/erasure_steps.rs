@@ -53,7 +53,9 @@ impl ErasureStep<'_> {
             self.erase_destinations(recipient_id).await?;
             if let Some(stored) = &stored_recipient {
                 let recipients = &self.privacy.directory.recipients;
-                recipients.note_deleted_sequence(&self.owner, recipient_id, &stored.profile).await?;
+                recipients
+                    .note_deleted_profile(&self.owner, recipient_id, &stored.profile, self.erased_at.is_some())
+                    .await?;
                 self.keep_opt_outs_at_addresses(recipient_id, &stored.profile).await?;
             }
             // Remove even if no recipient was found, to complete an interrupted removal.
