@@ -32,6 +32,8 @@ pub struct RecipientPage<'a> {
     api: &'a Api,
     link: LinkPayload,
     scope: PreferenceScope,
+    /// False if it could not be read whether the link's id has passed on. The link can then only unsubscribe its address.
+    is_owner_known: bool,
     translations: Translations,
     brand: Option<Arc<Brand>>,
     /// URLs of the link's own page and of the preferences page. They are relative to the requested page, because a
@@ -59,10 +61,12 @@ impl<'a> RecipientPage<'a> {
         let Some(mut link) = api.deps.services.link_sealer.open(token) else {
             return Err(Box::new(invalid_link_page(headers)));
         };
-        // A failed read must not prevent an unsubscribe. Every other action fails at its own read of the profile.
-        if api.call_store_raw("preferences", api.deps.preferences.is_link_of_previous_owner(&link)).await == Ok(true) {
+        let is_previous =
+            api.call_store_raw("preferences", api.deps.preferences.is_link_of_previous_owner(&link)).await;
+        if is_previous != Ok(false) {
             link.recipient = None;
         }
+        let is_owner_known = is_previous.is_ok();
         let translations = select_translations(link.locale.as_deref(), headers);
         let (link_href, preferences_href) = match kind {
             PageKind::Link => (token.to_owned(), format!("{token}/preferences")),
@@ -72,7 +76,16 @@ impl<'a> RecipientPage<'a> {
         // read.
         let (owner, brand_id) = (link.owner(), link.brand.as_deref().unwrap_or(DEFAULT_BRAND));
         let brand = api.call_store_raw("brand", api.directory.brands.get(&owner, brand_id)).await.ok().flatten();
-        Ok(Self { api, scope: PreferenceScope::of_link(&link), link, translations, brand, link_href, preferences_href })
+        Ok(Self {
+            api,
+            scope: PreferenceScope::of_link(&link),
+            link,
+            is_owner_known,
+            translations,
+            brand,
+            link_href,
+            preferences_href,
+        })
     }
 
     /// Reads the posted form fields. The error is the page to respond with.
@@ -117,6 +130,9 @@ impl<'a> RecipientPage<'a> {
     }
 
     async fn load_controls(&self) -> Option<Controls<'_>> {
+        if !self.is_owner_known {
+            return None;
+        }
         let read = self.api.deps.preferences.link_snapshot(&self.link, &self.scope);
         let snapshot = self.api.call_store_raw("preferences", read).await;
         let sender = self.brand.as_ref().map(|brand| &brand.name).or(self.link.brand.as_ref());
@@ -147,6 +163,9 @@ impl<'a> RecipientPage<'a> {
         if self.is_expired() && (is_wide_undo || self.link.category.is_none()) {
             return self.expired_page();
         }
+        if !self.is_owner_known && matches!(action, SubscriptionAction::Resubscribe(_)) {
+            return self.unavailable_page();
+        }
         let service = &self.api.deps.preferences;
         let update = async {
             match action {
@@ -166,6 +185,9 @@ impl<'a> RecipientPage<'a> {
 
     /// Saves the form, and renders the preferences page. Invalid quiet hours do not keep the rest from being saved.
     pub async fn save(&self, mut choices: SubmittedChoices) -> Response {
+        if !self.is_owner_known {
+            return self.unavailable_page();
+        }
         let invalid_hours =
             choices.quiet_hours.take_if(|hours| hours.as_ref().is_some_and(|hours| hours.parse().is_err()));
         let note_key = if invalid_hours.is_some() { "quiet_invalid" } else { "saved" };
@@ -178,6 +200,9 @@ impl<'a> RecipientPage<'a> {
 
     /// Mutes or unmutes a topic, and renders the preferences page.
     pub async fn topics_page(&self, request: &TopicRequest) -> Response {
+        if !self.is_owner_known {
+            return self.unavailable_page();
+        }
         let submitted = request.change.as_ref().map(|_| SubmittedChoices::default());
         match self.api.call_store_raw("preferences", request.apply(self.api, &self.scope)).await {
             Ok(true) => self.render_preferences(submitted.as_ref(), request.after.as_deref(), "saved").await,
