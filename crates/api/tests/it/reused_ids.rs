@@ -256,7 +256,7 @@ async fn an_unsubscribe_from_an_old_email_outlasts_the_next_owners_consent() {
 
 #[tokio::test]
 async fn an_old_email_lifts_no_opt_out_of_a_next_owner_who_has_left_too() {
-    for way in ["deletion", "erasure", "cleared"] {
+    for way in ["deletion", "erasure", "cleared", "long ago"] {
         let tracker = Tracker::new().await;
         let page = page_of_id(&tracker, "ann@example.com").await;
         remove_ann(&tracker, true).await;
@@ -265,6 +265,9 @@ async fn an_old_email_lifts_no_opt_out_of_a_next_owner_who_has_left_too() {
         match way {
             "cleared" => drop(tracker.ok("PUT /v1/recipients/ann", json!({})).await),
             _ => remove_ann(&tracker, way == "erasure").await,
+        }
+        if way == "long ago" {
+            tracker.app.clock.advance(Duration::from_secs(200 * 24 * 3_600));
         }
         visit(&tracker.app, Method::POST, &page, Some("action=resubscribe")).await;
         assert!(!is_sent(&tracker, to_ann(email_of_category("mentions", "bob@example.com"))).await, "{way}");
@@ -280,4 +283,21 @@ async fn an_email_from_before_a_profile_without_addresses_still_acts_for_the_id(
     tracker.ok("PUT /v1/recipients/ann", json!({"locale": "en"})).await;
     visit(&tracker.app, Method::POST, &page, ONE_CLICK).await;
     assert!(!is_sent(&tracker, to_ann(email_of_category("mentions", "work@example.com"))).await);
+}
+
+#[tokio::test]
+async fn a_link_only_unsubscribes_its_address_while_its_owner_cannot_be_read() {
+    let tracker = Tracker::new().await;
+    let execute = |sql: &str| tracker.app.store.with_connection(|db| db.execute_batch(sql)).unwrap().unwrap();
+    let page = page_of_id(&tracker, "ann@example.com").await;
+    let form = format!("{page}/preferences");
+    remove_ann(&tracker, false).await;
+    give_id_to_bob(&tracker).await;
+    execute("ALTER TABLE documents RENAME TO unavailable");
+    for (path, action) in [(&page, ONE_CLICK), (&page, Some("action=resubscribe")), (&form, TURN_ON)] {
+        assert_eq!(visit(&tracker.app, Method::POST, path, action).await.status, 503, "{action:?}");
+    }
+    execute("ALTER TABLE unavailable RENAME TO documents");
+    assert_eq!(reach_ann(&tracker).await, [false, true]);
+    assert!(is_sent(&tracker, to_ann(email_of_category("mentions", "bob@example.com"))).await);
 }

@@ -14,7 +14,7 @@ use crate::ports::deliveries::Owner;
 use crate::ports::recipients::Device;
 
 /// Twice as long as a message or a broadcast can be scheduled ahead.
-pub(super) const RETENTION: Duration = Duration::from_secs(180 * 24 * 3_600);
+pub const RETENTION: Duration = Duration::from_secs(180 * 24 * 3_600);
 /// Maximum number of addresses per recipient. The oldest makes room.
 const MAX_ADDRESSES: usize = 16;
 

@@ -4,7 +4,7 @@
 
 use belfry_core::crypto::links::{EMAIL_LINK_TTL, LinkPayload};
 use belfry_core::policy::recent_addresses::RecentAddresses;
-use belfry_core::policy::removals::Removals;
+use belfry_core::policy::removals::{RETENTION, Removals};
 use belfry_core::policy::retained::{Link, RetainedOptOuts};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
@@ -157,11 +157,17 @@ impl PreferenceService {
     pub async fn has_new_owner(&self, recipient: &RecipientRef, address_hash: &str, sent_at: UnixMs) -> Result<bool> {
         let profile =
             self.load_profile(&PreferenceScope::of_recipient(recipient)).await.or_else(absent_if_unreadable)?;
-        let is_listed = |hashes: Vec<String>| hashes.iter().any(|hash| hash == address_hash);
-        if is_listed(self.address_hashes(&profile))
-            || is_listed(self.known_addresses(std::slice::from_ref(recipient)).await?.concat())
-        {
+        let is_listed = |hashes: &[String]| hashes.iter().any(|hash| hash == address_hash);
+        if is_listed(&self.address_hashes(&profile)) {
             return Ok(false);
+        }
+        let known = self.known_addresses(std::slice::from_ref(recipient)).await?.concat();
+        if is_listed(&known) {
+            return Ok(false);
+        }
+        // The age of a deleted profile is forgotten sooner than the addresses of its opt-outs.
+        if !profile.has_address() && !known.is_empty() && sent_at.plus(RETENTION) <= self.platform.clock.now() {
+            return Ok(true);
         }
         let secret = &self.platform.secret;
         let removals =
