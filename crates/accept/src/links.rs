@@ -69,6 +69,7 @@ impl LinkSealer {
             // A Cc or Bcc copy goes to someone else, so its link covers only its own address.
             let recipient = inputs.to.recipient.clone().filter(|_| slot.name == PRIMARY_SLOT);
             self.current_key(policy).seal(&LinkPayload {
+                reused_id: None,
                 tenant: caller.tenant.clone(),
                 environment: caller.environment.clone(),
                 email: recipient.as_deref().is_none_or(is_guest).then(|| slot.address.0.clone()),

@@ -75,7 +75,7 @@ fn a_new_unsubscribe_at_sendgrid_applies_after_a_lift_and_a_repeat_does_not() {
 }
 
 #[test]
-fn an_unsubscribe_at_sendgrid_does_not_reach_the_next_owner_of_the_id() {
+fn an_unsubscribe_at_sendgrid_reaches_a_reused_id_and_outlasts_its_consent_at_the_address() {
     for (is_reused, has_record) in [(false, true), (true, true), (true, false)] {
         let fixture = ReceiptFixture::new(&format!("kind = 'sendgrid'\npublic_key = '{SENDGRID_KEY}'"), "");
         let server = &fixture.server;
@@ -93,9 +93,10 @@ fn an_unsubscribe_at_sendgrid_does_not_reach_the_next_owner_of_the_id() {
         let echoed = serde_json::from_str::<Value>(&email.header("X-SMTPAPI").unwrap()).unwrap()["unique_args"].take();
         let event = json!({"event": "unsubscribe", "email": email.to[0], "timestamp": 1, "sg_event_id": "first"});
         fixture.post_ok(&sign_requests("sendgrid", SENDGRID_KEY, &[json!([merge_objects(event, echoed)])]).calls[0]);
-        assert!(is_suppressed(&fixture, "ann"));
-        let is_sent = server.post("/v1/notifications", "bob", &to_id)["state"] != "suppressed";
-        assert_eq!(is_sent, is_reused, "{has_record}");
+        assert_eq!(server.post("/v1/notifications", "before", &to_id)["state"], "suppressed", "{has_record}");
+        server.post("/v1/preferences/7/resubscribe", "consent", &json!({"category": "marketing", "channel": "email"}));
+        assert_ne!(server.post("/v1/notifications", "after", &to_id)["state"], "suppressed", "{has_record}");
+        assert_eq!(is_suppressed(&fixture, "ann"), is_reused, "{has_record}");
     }
 }
 

@@ -60,7 +60,14 @@ impl PreferenceAccess {
     #[must_use]
     pub fn new(owner: Owner, key_id: Option<String>, recipient: String, brand: Option<String>) -> Self {
         let workspace = brand.filter(|id| id != DEFAULT_BRAND);
-        let scope = PreferenceScope { owner, recipient: Some(recipient), workspace, plain_brand: None, address: None };
+        let scope = PreferenceScope {
+            owner,
+            recipient: Some(recipient),
+            workspace,
+            reused_id: None,
+            plain_brand: None,
+            address: None,
+        };
         Self { scope, key_id, is_confined: false, accept_language: String::new() }
     }
 

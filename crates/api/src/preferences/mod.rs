@@ -207,6 +207,7 @@ pub async fn link(
     }
     let until = link_options.until.unwrap_or_else(|| now.plus(DEFAULT_LINK_TTL));
     let link = LinkPayload {
+        reused_id: None,
         tenant: owner.tenant,
         environment: owner.environment,
         recipient: Some(id),

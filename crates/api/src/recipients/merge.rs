@@ -98,8 +98,14 @@ async fn import_preferences(
         let mut changes = Vec::new();
         for (id, change) in batch {
             let recipient = Some(id.clone());
-            let scope =
-                PreferenceScope { owner: owner.clone(), recipient, workspace: None, plain_brand: None, address: None };
+            let scope = PreferenceScope {
+                owner: owner.clone(),
+                recipient,
+                workspace: None,
+                reused_id: None,
+                plain_brand: None,
+                address: None,
+            };
             changes.push(async move {
                 let service = &api.deps.preferences;
                 service

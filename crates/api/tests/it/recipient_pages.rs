@@ -319,6 +319,7 @@ async fn an_old_link_cannot_turn_off_a_class_that_is_now_required() {
     let policy = Arc::new(policy());
     let address = LinkedAddress { channel: ChannelKind::Email, hash: "ab".repeat(12), mask: "a…@example.com".into() };
     let link = LinkPayload {
+        reused_id: None,
         delivery: None,
         email: None,
         brand: None,

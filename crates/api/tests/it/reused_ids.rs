@@ -154,7 +154,7 @@ async fn an_id_that_keeps_or_gets_back_one_of_its_addresses_still_decides_at_the
 }
 
 #[tokio::test]
-async fn the_pages_of_an_old_email_act_for_its_address_and_not_for_the_next_owner() {
+async fn the_pages_of_an_old_email_act_for_its_address_and_pass_only_opt_outs_to_the_id() {
     for (is_erasure, had_opted_out) in [(false, false), (false, true), (true, false), (true, true)] {
         let tracker = Tracker::new().await;
         let page = page_of_id(&tracker, "ann@example.com").await;
@@ -165,12 +165,7 @@ async fn the_pages_of_an_old_email_act_for_its_address_and_not_for_the_next_owne
         remove_ann(&tracker, is_erasure).await;
         give_id_to_bob(&tracker).await;
         let consent = json!({"category": "mentions", "channel": "email"});
-        tracker.ok("POST /v1/preferences/ann/resubscribe", consent).await;
         for is_bob_on in [true, false] {
-            let preferences = json!({"categories": {"mentions": {"email": is_bob_on}},
-                "quiet_hours": {"start": "01:23", "end": "01:24"}});
-            tracker.ok("PATCH /v1/preferences/ann", preferences).await;
-            assert!(!visit(&tracker.app, Method::GET, &form, None).await.text.contains("01:23"));
             for (path, action, is_ann_on) in [
                 (&page, Some("action=resubscribe"), true),
                 (&form, TURN_OFF, false),
@@ -178,13 +173,15 @@ async fn the_pages_of_an_old_email_act_for_its_address_and_not_for_the_next_owne
                 (&page, ONE_CLICK, false),
             ] {
                 let case = format!("{action:?}: {is_erasure} {had_opted_out} {is_bob_on}");
+                tracker.ok("POST /v1/preferences/ann/resubscribe", consent.clone()).await;
+                let preferences = json!({"categories": {"mentions": {"email": is_bob_on}},
+                    "quiet_hours": {"start": "01:23", "end": "01:24"}});
+                tracker.ok("PATCH /v1/preferences/ann", preferences).await;
+                assert!(!visit(&tracker.app, Method::GET, &form, None).await.text.contains("01:23"));
                 visit(&tracker.app, Method::POST, path, action).await;
                 assert_eq!(reach_ann(&tracker).await, [is_ann_on, true], "{case}");
-                assert_eq!(
-                    is_sent(&tracker, to_ann(email_of_category("mentions", "bob@example.com"))).await,
-                    is_bob_on,
-                    "{case}"
-                );
+                let to_bob = to_ann(email_of_category("mentions", "bob@example.com"));
+                assert_eq!(is_sent(&tracker, to_bob).await, is_bob_on && is_ann_on, "{case}");
             }
         }
     }
@@ -286,7 +283,7 @@ async fn an_email_from_before_a_profile_without_addresses_still_acts_for_the_id(
 }
 
 #[tokio::test]
-async fn a_link_only_unsubscribes_its_address_while_its_owner_cannot_be_read() {
+async fn a_link_only_unsubscribes_while_its_owner_cannot_be_read() {
     let tracker = Tracker::new().await;
     let execute = |sql: &str| tracker.app.store.with_connection(|db| db.execute_batch(sql)).unwrap().unwrap();
     let page = page_of_id(&tracker, "ann@example.com").await;
@@ -299,5 +296,4 @@ async fn a_link_only_unsubscribes_its_address_while_its_owner_cannot_be_read() {
     }
     execute("ALTER TABLE unavailable RENAME TO documents");
     assert_eq!(reach_ann(&tracker).await, [false, true]);
-    assert!(is_sent(&tracker, to_ann(email_of_category("mentions", "bob@example.com"))).await);
 }

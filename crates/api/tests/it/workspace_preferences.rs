@@ -21,7 +21,14 @@ fn consent(category: &str) -> Value {
 }
 
 fn general_scope() -> PreferenceScope {
-    PreferenceScope { owner: acme(), recipient: Some("ann".into()), workspace: None, plain_brand: None, address: None }
+    PreferenceScope {
+        owner: acme(),
+        recipient: Some("ann".into()),
+        workspace: None,
+        reused_id: None,
+        plain_brand: None,
+        address: None,
+    }
 }
 
 #[tokio::test]

@@ -39,6 +39,9 @@ pub struct LinkPayload {
     /// If absent, the link acts for whoever owns the address.
     #[serde(rename = "r", default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<String>,
+    /// Takes the place of `recipient` in an opened link whose id may have a new owner. Only opt-outs reach that id.
+    #[serde(skip)]
+    pub reused_id: Option<String>,
     #[serde(rename = "a", default, skip_serializing_if = "Option::is_none")]
     pub address: Option<LinkedAddress>,
     /// The address in full, if the email was sent to it alone. The pages look up the recipients who have it.
@@ -254,6 +257,7 @@ mod tests {
 
     fn link() -> LinkPayload {
         LinkPayload {
+            reused_id: None,
             tenant: "acme".into(),
             environment: "live".into(),
             recipient: Some("ann".into()),

@@ -61,6 +61,8 @@ pub struct PreferenceScope {
     pub owner: Owner,
     /// `None` for a link that knows only an address.
     pub recipient: Option<String>,
+    /// See [`LinkPayload::reused_id`].
+    pub reused_id: Option<String>,
     /// `None` for the general settings.
     pub workspace: Option<String>,
     /// The brand of a link to the general settings. Opt-outs from when it was a workspace still block its messages.
@@ -75,6 +77,7 @@ impl PreferenceScope {
         Self {
             owner: link.owner(),
             recipient: link.recipient.clone(),
+            reused_id: link.reused_id.clone(),
             workspace: link.brand.clone().filter(|_| link.is_workspace),
             plain_brand: link.brand.clone().filter(|_| !link.is_workspace),
             address: link.address.clone(),
@@ -86,6 +89,7 @@ impl PreferenceScope {
             owner: owner.clone(),
             recipient: Some(recipient.clone()),
             workspace: None,
+            reused_id: None,
             plain_brand: None,
             address: None,
         }

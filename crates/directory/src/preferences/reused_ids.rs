@@ -153,7 +153,7 @@ impl PreferenceService {
     }
 
     /// Whether the id may have passed to someone else since an email went to it at this address. The email's reader
-    /// then acts for the address alone.
+    /// then acts for the address alone, except through [`Self::unsubscribe_reused_id`].
     pub async fn has_new_owner(&self, recipient: &RecipientRef, address_hash: &str, sent_at: UnixMs) -> Result<bool> {
         let profile =
             self.load_profile(&PreferenceScope::of_recipient(recipient)).await.or_else(absent_if_unreadable)?;
@@ -175,6 +175,18 @@ impl PreferenceService {
         let removals = removals.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default();
         let holder = RetainedOptOuts::detached_holder(secret, recipient, address_hash);
         Ok(profile.owned_since().max(removals.owned_since) > Some(sent_at) || self.read(&holder).await?.is_some())
+    }
+
+    /// Gives the id a copy of an unsubscribe from an earlier email, because its reader may have the id again.
+    pub async fn unsubscribe_reused_id(&self, recipient: &RecipientRef, entry: &SuppressionEntry) -> Result<()> {
+        let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
+        let mut copy = SuppressionEntry { since: self.platform.clock.now(), ..entry.clone() };
+        copy.redact();
+        self.copy_unsubscribe(&recipient.owner, &person, copy).await?;
+        if self.settle_former_addresses(recipient).await? {
+            self.withdraw_consents(recipient, entry.category.as_deref()).await?;
+        }
+        Ok(())
     }
 
     /// Whether an email's link must no longer act for its recipient. See [`Self::has_new_owner`].

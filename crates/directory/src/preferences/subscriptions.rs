@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
+use belfry_core::ports::preferences::{RecipientRef, SET_ON_PREFERENCES_PAGE};
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
 use belfry_domain::ChannelKind;
 use belfry_domain::precedence::MessageKind;
@@ -143,7 +143,12 @@ impl PreferenceService {
         };
         let maker = scope.recipient_ref().filter(|maker| !is_guest(&maker.recipient));
         match self.store_suppression(&scope.owner, entry, maker.as_ref(), OnConflict::Replace).await? {
-            PutSuppressionResult::Stored(_) => Ok(()),
+            PutSuppressionResult::Stored(stored) => match scope.reused_id.clone().filter(|id| !is_guest(id)) {
+                Some(recipient) => {
+                    self.unsubscribe_reused_id(&RecipientRef { owner: scope.owner.clone(), recipient }, &stored).await
+                }
+                None => Ok(()),
+            },
             PutSuppressionResult::TooMany => {
                 Err(StoreError::Unavailable("the address has reached its limit of suppressions".into()))
             }

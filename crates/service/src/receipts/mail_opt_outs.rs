@@ -67,22 +67,29 @@ impl MailEvent<'_> {
 }
 
 impl ReceiptService {
-    /// Returns who made an unsubscribe, unless their id has passed to someone else. Without the notification, only the
-    /// hash of the id is known.
-    async fn find_maker(
+    /// Stores an entry that `person` has caused. Without the notification, only this hash of their id is known.
+    async fn store_entry_of(
         &self,
         owner: &Owner,
-        entry: &SuppressionEntry,
+        entry: SuppressionEntry,
         person: Option<String>,
         notification: Option<&Notification>,
-    ) -> Result<Option<RecipientRef>, StoreError> {
-        let Some(person) = person.filter(|_| entry.kind == SuppressionKind::Unsubscribe) else { return Ok(None) };
+    ) -> Result<PutSuppressionResult, StoreError> {
+        let store_at_address = |entry| self.preferences.store_suppression(owner, entry, None, OnConflict::KeepLonger);
+        let Some(person) = person.filter(|_| entry.kind == SuppressionKind::Unsubscribe) else {
+            return store_at_address(entry).await;
+        };
         let maker = match notification.and_then(|notification| notification.recipient.clone()) {
             Some(recipient) => RecipientRef { owner: owner.clone(), recipient },
             None => RetainedOptOuts::location_of_hash(owner, person),
         };
         let sent_at = notification.map_or(entry.since, |notification| notification.created_at);
-        Ok((!self.preferences.has_new_owner(&maker, &entry.address_hash, sent_at).await?).then_some(maker))
+        if !self.preferences.has_new_owner(&maker, &entry.address_hash, sent_at).await? {
+            return self.preferences.store_suppression(owner, entry, Some(&maker), OnConflict::KeepLonger).await;
+        }
+        let result = store_at_address(entry.clone()).await?;
+        self.preferences.unsubscribe_reused_id(&maker, &entry).await?;
+        Ok(result)
     }
 
     /// Stores the suppression that the event calls for, once.
@@ -118,8 +125,7 @@ impl ReceiptService {
             }
             _ => {}
         }
-        let maker = self.find_maker(&owner, &entry, person, notification).await?;
-        let result = self.preferences.store_suppression(&owner, entry, maker.as_ref(), OnConflict::KeepLonger).await?;
+        let result = self.store_entry_of(&owner, entry, person, notification).await?;
         if matches!(result, PutSuppressionResult::TooMany) {
             let provider = event.provider.to_owned();
             let event = ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::TooManySuppressions };

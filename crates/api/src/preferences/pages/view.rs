@@ -32,7 +32,7 @@ pub struct RecipientPage<'a> {
     api: &'a Api,
     link: LinkPayload,
     scope: PreferenceScope,
-    /// False if it could not be read whether the link's id has passed on. The link can then only unsubscribe its address.
+    /// False if it could not be read whether the link's id has passed on. The link can then only unsubscribe.
     is_owner_known: bool,
     translations: Translations,
     brand: Option<Arc<Brand>>,
@@ -64,7 +64,7 @@ impl<'a> RecipientPage<'a> {
         let is_previous =
             api.call_store_raw("preferences", api.deps.preferences.is_link_of_previous_owner(&link)).await;
         if is_previous != Ok(false) {
-            link.recipient = None;
+            link.reused_id = link.recipient.take();
         }
         let is_owner_known = is_previous.is_ok();
         let translations = select_translations(link.locale.as_deref(), headers);
