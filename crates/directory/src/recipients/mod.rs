@@ -76,7 +76,7 @@ impl RecipientService {
     pub async fn remove_recipient(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
         match self.store.get_recipient(owner, id).await {
             Ok(Some(Recipient { profile, .. })) => {
-                self.note_deleted_profile(owner, id, &profile, false).await?;
+                self.note_deleted_sequence(owner, id, &profile).await?;
                 let recipient = RecipientRef { owner: owner.clone(), recipient: id.to_owned() };
                 self.preferences.remember_addresses(&recipient, &profile).await?;
                 self.preferences.keep_opt_outs_at_addresses(&recipient, &profile).await?;

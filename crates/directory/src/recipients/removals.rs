@@ -25,32 +25,27 @@ impl RecipientService {
 
     /// Call this before deleting the profile.
     pub async fn note_deletion(&self, owner: &Owner, id: &str) -> Result<()> {
+        let owned_since = match self.get_recipient(owner, id).await {
+            Ok(stored) => stored.and_then(|stored| stored.profile.owned_since()).filter(|_| !is_guest(id)),
+            Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => None,
+            Err(error) => return Err(error),
+        };
         // The addresses stay, because a receipt outlives a deletion and must still not go to one of them.
         let mark = |stored: &mut Option<Removals>| {
-            stored.get_or_insert_default().deleted_at = Some(self.platform.clock.now());
+            let removals = stored.get_or_insert_default();
+            removals.deleted_at = Some(self.platform.clock.now());
+            removals.owned_since = removals.owned_since.max(owned_since);
         };
         self.platform.vault.replace(self.removals_key(owner, id), mark).await
     }
 
-    /// Keeps the highest sequence and the age of a profile that is about to be deleted or erased. A replayed erasure keeps
-    /// no age, because it does not reach [`Self::erase_removals`].
-    pub async fn note_deleted_profile(
-        &self,
-        owner: &Owner,
-        id: &str,
-        profile: &Profile,
-        is_replay: bool,
-    ) -> Result<()> {
-        let highest = profile.sequences.values().copied().max();
-        let owned_since = profile.owned_since().filter(|_| !is_replay && !is_guest(id));
-        if highest.is_none() && owned_since.is_none() {
-            return Ok(());
-        }
+    /// Keeps the highest sequence of a profile that is about to be deleted or erased.
+    pub async fn note_deleted_sequence(&self, owner: &Owner, id: &str, profile: &Profile) -> Result<()> {
+        let Some(highest) = profile.sequences.values().copied().max() else { return Ok(()) };
         let note = |stored: &mut Option<Removals>| {
             let removals = stored.get_or_insert_default();
             removals.deleted_at = Some(self.platform.clock.now());
-            removals.deleted_sequence = removals.deleted_sequence.max(highest);
-            removals.owned_since = removals.owned_since.max(owned_since);
+            removals.deleted_sequence = removals.deleted_sequence.max(Some(highest));
         };
         self.platform.vault.replace(self.removals_key(owner, id), note).await?;
         store_deadline::renew();

@@ -53,9 +53,12 @@ impl ErasureStep<'_> {
             self.erase_destinations(recipient_id).await?;
             if let Some(stored) = &stored_recipient {
                 let recipients = &self.privacy.directory.recipients;
-                recipients
-                    .note_deleted_profile(&self.owner, recipient_id, &stored.profile, self.erased_at.is_some())
-                    .await?;
+                // A replay would leave the note behind, because it does not erase the removals.
+                if self.erased_at.is_none() && stored.profile.owned_since().is_some() {
+                    recipients.note_deletion(&self.owner, recipient_id).await?;
+                    store_deadline::renew();
+                }
+                recipients.note_deleted_sequence(&self.owner, recipient_id, &stored.profile).await?;
                 self.keep_opt_outs_at_addresses(recipient_id, &stored.profile).await?;
             }
             // Remove even if no recipient was found, to complete an interrupted removal.
