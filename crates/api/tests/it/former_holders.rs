@@ -409,32 +409,6 @@ async fn an_unset_ends_an_exception_that_an_opt_out_of_another_channel_has_narro
     }
 }
 
-#[tokio::test]
-async fn a_setting_that_is_removed_during_a_deletion_does_not_come_back() {
-    let unset = "UPDATE preferences SET body = (SELECT body FROM own) WHERE person = (SELECT person FROM own)";
-    let delete = "DELETE FROM preferences WHERE person = (SELECT person FROM own)";
-    for (concurrent_write, expected) in [(unset, [false, false]), (delete, [true, true])] {
-        for write_count in 1..=4 {
-            let tracker = Tracker::new().await;
-            let execute = |sql: &str| tracker.app.store.with_connection(|db| db.execute_batch(sql)).unwrap().unwrap();
-            tracker.ok("PUT /v1/preferences/ann", json!({"every": {"all": false}})).await;
-            execute("CREATE TABLE own AS SELECT person, body FROM preferences");
-            tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"mentions": {"email": true}}})).await;
-            execute(&format!(
-                "CREATE TABLE writes AS SELECT 0 AS n;
-                 CREATE TRIGGER inserted AFTER INSERT ON preferences BEGIN UPDATE writes SET n = n + 1; END;
-                 CREATE TRIGGER updated AFTER UPDATE ON preferences BEGIN UPDATE writes SET n = n + 1; END;
-                 CREATE TRIGGER race AFTER UPDATE ON writes WHEN new.n = {write_count} BEGIN {concurrent_write}; END;"
-            ));
-            remove_ann(&tracker, true).await;
-            for (category, expected) in ["mentions", "comments"].into_iter().zip(expected) {
-                let is_sent = is_sent(&tracker, email_of_category(category, "ann@example.com")).await;
-                assert_eq!(is_sent, expected, "{category} after {concurrent_write} at write {write_count}");
-            }
-        }
-    }
-}
-
 pub async fn tracker_with_rollback() -> Tracker {
     Tracker::set_up(TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await)
         .await

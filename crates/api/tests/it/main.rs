@@ -32,6 +32,7 @@ mod dashboard_routes;
 mod dashboard_sign_in;
 mod dashboard_support_access;
 mod dashboard_team;
+mod deletion_races;
 mod delivery_actions;
 mod digest_outage;
 mod discoverability;

@@ -18,6 +18,7 @@ use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _, KeyPermission};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{ClaimRequest, DeliveryStore, SettleRequest, WriteResult};
 use belfry_core::ports::documents::DocumentStore;
+use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::simulated_failures::FailureInjector;
 use belfry_core::store_format::FormatGate;
@@ -79,6 +80,8 @@ pub struct TestApp {
 pub struct TestAppOptions {
     /// Replaces the store for suppression lookups on the accept path.
     pub suppressions: Option<Arc<dyn SuppressionStore>>,
+    /// Replaces the preference store.
+    pub preferences: Option<Arc<dyn PreferenceStore>>,
     /// Replaces the delivery store.
     pub deliveries: Option<Arc<dyn DeliveryStore>>,
     /// Replaces the document store, except that of the dashboard.
@@ -103,6 +106,7 @@ impl Default for TestAppOptions {
         Self {
             deliveries: None,
             documents: None,
+            preferences: None,
             suppressions: None,
             // The store deadline is long because the test machine may be busy. Tests of that deadline override it.
             limits: ApiLimits { store_deadline: TEST_TIMEOUT, ..ApiLimits::default() },
@@ -142,7 +146,7 @@ fn service_deps(
         content_check: Arc::new(TemplateCatalog::built_in().unwrap()),
         recipients: store.clone(),
         suppressions: options.suppressions.clone().unwrap_or_else(|| store.clone()),
-        preferences: store.clone(),
+        preferences: options.preferences.clone().unwrap_or_else(|| store.clone()),
         digests: store.clone(),
         clock: clock.clone(),
         rng: Arc::new(SystemRng),

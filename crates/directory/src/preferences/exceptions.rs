@@ -7,7 +7,7 @@ use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use belfry_domain::exceptions::{Exceptions, KnownCategories};
 use belfry_domain::preferences::{ConsentRecord, Preferences};
 
-use super::retained::RecordWrite;
+use super::retained::Source;
 use super::snapshot::Snapshot;
 use super::{PreferenceService, Result};
 use crate::categories::Catalog;
@@ -56,13 +56,10 @@ impl PreferenceService {
         Ok(())
     }
 
-    /// Call this before a deletion or an erasure removes these preferences.
-    pub(super) async fn keep_exceptions(
-        &self,
-        recipient: &RecipientRef,
-        preferences: &Preferences,
-    ) -> Result<Vec<RecordWrite>> {
-        self.update_exceptions(recipient, &|exceptions, _| exceptions.add_opt_ins(preferences)).await
+    /// Call this before a deletion or an erasure removes these preferences. Returns false if they have changed.
+    pub(super) async fn keep_exceptions(&self, source: Source<'_>) -> Result<bool> {
+        let add = |exceptions: &mut Exceptions, _: &Catalog| exceptions.add_opt_ins(&source.record.preferences);
+        self.update_exceptions(Some(source), source.recipient, &add).await
     }
 
     /// Call this after the change is stored. Even a repeated opt-out ends its exceptions.
@@ -72,7 +69,7 @@ impl PreferenceService {
         change: &(dyn Fn(Preferences) -> Preferences + Sync),
     ) -> Result<()> {
         let stated = change(Preferences::default());
-        self.update_exceptions(recipient, &|exceptions, catalog| {
+        self.update_exceptions(None, recipient, &|exceptions, catalog| {
             exceptions.yield_to(&stated, catalog);
             exceptions.follow(change, catalog);
         })
@@ -82,7 +79,7 @@ impl PreferenceService {
 
     /// Call this after an unsubscribe. A repeated one keeps its start, so it would seem older than the consents.
     pub(super) async fn withdraw_consents(&self, recipient: &RecipientRef, category: Option<&str>) -> Result<()> {
-        self.update_exceptions(recipient, &|exceptions, catalog| {
+        self.update_exceptions(None, recipient, &|exceptions, catalog| {
             let is_kept =
                 |given: &str| category.is_some_and(|name| name != given && catalog.class_of(given) != Ok(name));
             exceptions.0.consents.retain(|consent| is_kept(&consent.category));
@@ -99,7 +96,7 @@ impl PreferenceService {
         consent: &ConsentRecord,
     ) -> Result<()> {
         let catalog = self.catalog(&holder.owner).await?;
-        self.update_exceptions_at(holder, at_address, &catalog, &|exceptions, _| {
+        self.update_exceptions_at(None, holder, at_address, &catalog, &|exceptions, _| {
             exceptions.0.consents.retain(|other| *consent != ConsentRecord { at: consent.at, ..other.clone() });
             exceptions.0.record_consent(consent.clone());
         })
@@ -109,32 +106,35 @@ impl PreferenceService {
 
     async fn update_exceptions(
         &self,
+        source: Option<Source<'_>>,
         recipient: &RecipientRef,
         change: &(dyn Fn(&mut Exceptions, &Catalog) + Sync),
-    ) -> Result<Vec<RecordWrite>> {
+    ) -> Result<bool> {
         let hashes = self.retained(recipient).await?.former_addresses;
-        let mut writes = Vec::new();
         if hashes.is_empty() {
-            return Ok(writes);
+            return Ok(true);
         }
         let catalog = self.catalog(&recipient.owner).await?;
         let current = self.readable_preferences(recipient).await?;
         let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
         for hash in hashes {
             let holder = RetainedOptOuts::former_holder(&recipient.owner, &person, &hash);
-            writes.push(self.update_exceptions_at(&holder, &current, &catalog, change).await?);
+            if !self.update_exceptions_at(source, &holder, &current, &catalog, change).await? {
+                return Ok(false);
+            }
         }
-        Ok(writes)
+        Ok(true)
     }
 
     async fn update_exceptions_at(
         &self,
+        source: Option<Source<'_>>,
         holder: &RecipientRef,
         current: &Preferences,
         catalog: &Catalog,
         change: &(dyn Fn(&mut Exceptions, &Catalog) + Sync),
-    ) -> Result<RecordWrite> {
-        self.update_record(holder, &|record, changed_at| {
+    ) -> Result<bool> {
+        self.update_record_from(source, holder, &|record, changed_at| {
             let mut exceptions = Exceptions(record.map(|record| record.preferences).unwrap_or_default());
             if let Some(opt_outs) = exceptions.later_opt_outs(current) {
                 exceptions.yield_to(&opt_outs, catalog);

@@ -258,7 +258,6 @@ impl PreferenceService {
             (!links.is_empty()).then_some(PreferenceRecord { preferences, changed_at, set_by, block: None })
         })
         .await
-        .map(drop)
     }
 
     async fn recent_addresses(&self, recipient: &RecipientRef) -> Result<Vec<String>> {

@@ -1,6 +1,7 @@
 //! Reads and writes a recipient's [`RetainedOptOuts`].
 
 use belfry_core::policy::retained::RetainedOptOuts;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
@@ -15,12 +16,15 @@ use super::{MAX_WRITE_ATTEMPTS, PreferenceService, Result, absent_if_unreadable,
 
 const SET_BY_ERASURE: &str = "erasure";
 
-/// A write of a record, with what is needed to undo it.
-pub(super) struct RecordWrite {
-    location: RecipientRef,
-    previous: Option<PreferenceRecord>,
-    written: Option<PreferenceRecord>,
+/// The preferences that a deletion copies into other records.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub recipient: &'a RecipientRef,
+    pub record: &'a PreferenceRecord,
 }
+
+/// Returns a record's replacement, given the record and the time.
+type RecordChange<'a> = &'a (dyn Fn(Option<PreferenceRecord>, UnixMs) -> Option<PreferenceRecord> + Sync);
 
 impl PreferenceService {
     pub(super) async fn read(&self, recipient: &RecipientRef) -> PreferenceLookup {
@@ -91,33 +95,32 @@ impl PreferenceService {
     /// Deletes the recipient's preferences, after retaining those that are off.
     pub async fn erase(&self, recipient: &RecipientRef) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let Some(record) = self.read(recipient).await.or_else(absent_if_unreadable)? else {
-                return self.store.remove_preferences(recipient).await;
+            let record = match self.read(recipient).await {
+                Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {
+                    return self.store.remove_preferences(recipient).await;
+                }
+                result => result?,
             };
-            let mut writes = self.keep_exceptions(recipient, &record.preferences).await?;
-            let opt_outs = record.preferences.clone().into_opt_outs();
-            writes.push(self.write_retained(recipient, &|retained| retained.preferences = opt_outs.clone()).await?);
-            // The swap alone would also succeed if the preferences were deleted meanwhile.
-            if self.read(recipient).await?.is_some()
-                && self.store.swap_preferences(recipient, Some(&record), None).await?
-            {
+            let is_copied = match &record {
+                Some(record) => self.copy_opt_outs(Source { recipient, record }).await?,
+                None => true,
+            };
+            if is_copied && self.store.swap_preferences(recipient, record.as_ref(), None).await? {
                 return Ok(());
-            }
-            // The preferences have changed, so these writes may have brought back a setting that was just removed.
-            for write in writes {
-                self.undo(write).await?;
             }
         }
         Err(contention_error())
     }
 
-    /// Does nothing if the record has been written again, as by a concurrent deletion that succeeded.
-    async fn undo(&self, RecordWrite { location, previous, written }: RecordWrite) -> Result<()> {
-        if written != previous {
-            self.store.swap_preferences(&location, written.as_ref(), previous.as_ref()).await?;
-            store_deadline::renew();
-        }
-        Ok(())
+    /// Returns false if the source has changed.
+    async fn copy_opt_outs(&self, source: Source<'_>) -> Result<bool> {
+        let preferences = source.record.preferences.clone().into_opt_outs();
+        let location = RetainedOptOuts::location(&self.platform.secret, source.recipient);
+        let retain = |record, now| {
+            RetainedOptOuts { preferences: preferences.clone(), ..RetainedOptOuts::from_record(record) }
+                .into_record(now)
+        };
+        Ok(self.keep_exceptions(source).await? && self.update_record_from(Some(source), &location, &retain).await?)
     }
 
     pub(super) async fn clear_retained_preferences(&self, recipient: &RecipientRef) -> Result<()> {
@@ -129,14 +132,6 @@ impl PreferenceService {
         recipient: &RecipientRef,
         change: &(dyn Fn(&mut RetainedOptOuts) + Sync),
     ) -> Result<()> {
-        self.write_retained(recipient, change).await.map(drop)
-    }
-
-    async fn write_retained(
-        &self,
-        recipient: &RecipientRef,
-        change: &(dyn Fn(&mut RetainedOptOuts) + Sync),
-    ) -> Result<RecordWrite> {
         self.update_record(&RetainedOptOuts::location(&self.platform.secret, recipient), &|record, now| {
             let mut retained = RetainedOptOuts::from_record(record);
             change(&mut retained);
@@ -145,30 +140,55 @@ impl PreferenceService {
         .await
     }
 
-    /// Replaces a record with what `change` returns for it and the time.
-    pub(super) async fn update_record(
+    pub(super) async fn update_record(&self, location: &RecipientRef, change: RecordChange<'_>) -> Result<()> {
+        self.update_record_from(None, location, change).await.map(drop)
+    }
+
+    /// Applies `change`, unless the source that it copies from has changed. Returns whether it did.
+    ///
+    /// No transaction covers both records. But the source is read after this record, and whoever changes the source
+    /// then rewrites this record, which either corrects the copy or makes its swap fail. A missing record would not be
+    /// rewritten, so an empty one is stored first.
+    pub(super) async fn update_record_from(
         &self,
+        source: Option<Source<'_>>,
         location: &RecipientRef,
-        change: &(dyn Fn(Option<PreferenceRecord>, UnixMs) -> Option<PreferenceRecord> + Sync),
-    ) -> Result<RecordWrite> {
+        change: RecordChange<'_>,
+    ) -> Result<bool> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let read = self.platform.loss_gate.begin_read();
             let previous = self.read(location).await?;
+            if let Some(Source { recipient, record }) = source
+                && self.read(recipient).await?.as_ref() != Some(record)
+            {
+                if let Some(empty) = previous.filter(|previous| *previous == empty_record(previous.changed_at)) {
+                    self.store.swap_preferences(location, Some(&empty), None).await?;
+                }
+                return Ok(false);
+            }
             // A write that kept an outdated record would win over the replay of a lost block.
             read.verify()?;
-            // Each write has a time of its own, so that an undo cannot take another write for its own.
+            // Each write has a time of its own, so that even one that changes nothing else makes an older swap fail.
             let earliest = previous.as_ref().map_or(0, |previous| previous.changed_at.0 + 1);
-            let written = change(previous.clone(), self.platform.clock.now().max(UnixMs(earliest)));
-            let write = RecordWrite { location: location.clone(), previous, written };
-            if write.written.is_none() && write.previous.is_none() {
-                return Ok(write);
+            let now = self.platform.clock.now().max(UnixMs(earliest));
+            let record = change(previous.clone(), now);
+            if record.is_none() && previous.is_none() {
+                return Ok(true);
             }
+            let needs_empty = source.is_some() && previous.is_none();
+            let record = if needs_empty { Some(empty_record(now)) } else { record };
             self.reset_index.add(&location.owner, &location.recipient).await?;
-            if self.store.swap_preferences(location, write.previous.as_ref(), write.written.as_ref()).await? {
+            if self.store.swap_preferences(location, previous.as_ref(), record.as_ref()).await? {
                 store_deadline::renew();
-                return Ok(write);
+                if !needs_empty {
+                    return Ok(true);
+                }
             }
         }
         Err(contention_error())
     }
+}
+
+fn empty_record(changed_at: UnixMs) -> PreferenceRecord {
+    PreferenceRecord { preferences: Preferences::default(), changed_at, set_by: String::new(), block: None }
 }
