@@ -106,6 +106,9 @@ async fn assert_every_order(before: Option<Value>, (method, change): (&str, Valu
                     let is_sent = is_sent(&tracker, email_of_category(category, &address)).await;
                     assert_eq!(is_sent, expected, "{category} for {id} {moment}");
                 }
+                let mut by_id = email_of_category("comments", &address);
+                by_id["to"]["recipient"] = id.clone().into();
+                assert_eq!(is_sent(&tracker, by_id).await, expected[1], "{id} by id {moment}");
                 tracker.ok(&deletion, Value::Null).await;
             }
         }
