@@ -76,16 +76,18 @@ fn a_new_unsubscribe_at_sendgrid_applies_after_a_lift_and_a_repeat_does_not() {
 
 #[test]
 fn an_unsubscribe_at_sendgrid_reaches_a_reused_id_and_outlasts_its_consent_at_the_address() {
-    for (is_reused, has_record) in [(false, true), (true, true), (true, false)] {
+    for way in ["new address", "deletion", "erasure", "erasure with an opt-out"] {
         let fixture = ReceiptFixture::new(&format!("kind = 'sendgrid'\npublic_key = '{SENDGRID_KEY}'"), "");
         let server = &fixture.server;
         let to_id = merge_objects(email_request("marketing", ""), json!({"to": {"recipient": "7"}}));
         server.put("/v1/recipients/7", &json!({"email": "ann@example.com"}));
         let (_, email) = fixture.submit_until_accepted(&to_id);
-        if !has_record {
+        if way == "erasure with an opt-out" {
             server.put("/v1/preferences/7", &json!({"every": {"sms": false}}));
+        }
+        if way.starts_with("erasure") {
             while server.post("/v1/erasures", "-", &json!({"recipient": "7"}))["done"] == false {}
-        } else if is_reused {
+        } else if way == "deletion" {
             assert_eq!(server.call("DELETE", "/v1/recipients/7", None, None).0, 204);
         }
         server.put("/v1/recipients/7", &json!({"email": "bob@example.com"}));
@@ -93,10 +95,10 @@ fn an_unsubscribe_at_sendgrid_reaches_a_reused_id_and_outlasts_its_consent_at_th
         let echoed = serde_json::from_str::<Value>(&email.header("X-SMTPAPI").unwrap()).unwrap()["unique_args"].take();
         let event = json!({"event": "unsubscribe", "email": email.to[0], "timestamp": 1, "sg_event_id": "first"});
         fixture.post_ok(&sign_requests("sendgrid", SENDGRID_KEY, &[json!([merge_objects(event, echoed)])]).calls[0]);
-        assert_eq!(server.post("/v1/notifications", "before", &to_id)["state"], "suppressed", "{has_record}");
+        assert_eq!(server.post("/v1/notifications", "before", &to_id)["state"], "suppressed", "{way}");
         server.post("/v1/preferences/7/resubscribe", "consent", &json!({"category": "marketing", "channel": "email"}));
-        assert_ne!(server.post("/v1/notifications", "after", &to_id)["state"], "suppressed", "{has_record}");
-        assert_eq!(is_suppressed(&fixture, "ann"), is_reused, "{has_record}");
+        assert_ne!(server.post("/v1/notifications", "after", &to_id)["state"], "suppressed", "{way}");
+        assert_eq!(is_suppressed(&fixture, "ann"), way != "new address", "{way}");
     }
 }
 

@@ -252,6 +252,40 @@ async fn an_unsubscribe_from_an_old_email_outlasts_the_next_owners_consent() {
 }
 
 #[tokio::test]
+async fn every_order_of_an_unsubscribe_and_a_reuse_keeps_it_from_the_next_owners_consent() {
+    for order in ["click gone reuse", "gone click reuse", "gone reuse click"] {
+        for (is_erasure, uses_page) in [(false, false), (false, true), (true, false), (true, true)] {
+            let tracker = Tracker::new().await;
+            let mentions_page = page_of_id(&tracker, "ann@example.com").await;
+            let class_page = page_of(&tracker, to_ann(email_of_category("marketing", "ann@example.com"))).await;
+            for step in order.split(' ') {
+                match step {
+                    "gone" => remove_ann(&tracker, is_erasure).await,
+                    "reuse" => give_id_to_bob(&tracker).await,
+                    _ => {
+                        visit(&tracker.app, Method::POST, &mentions_page, ONE_CLICK).await;
+                        visit(&tracker.app, Method::POST, &class_page, ONE_CLICK).await;
+                    }
+                }
+            }
+            if uses_page {
+                let bobs_page = page_of_id(&tracker, "bob@example.com").await;
+                visit(&tracker.app, Method::POST, &bobs_page, Some("action=resubscribe")).await;
+            } else {
+                let consent = json!({"category": "mentions", "channel": "email"});
+                tracker.ok("POST /v1/preferences/ann/resubscribe", consent).await;
+            }
+            let case = format!("{order}: {is_erasure} {uses_page}");
+            assert_eq!(reach_ann(&tracker).await, [false, false], "{case}");
+            for (category, expected) in [("mentions", true), ("comments", false)] {
+                let to_bob = to_ann(email_of_category(category, "bob@example.com"));
+                assert_eq!(is_sent(&tracker, to_bob).await, expected, "{case}: {category}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_old_email_lifts_no_opt_out_of_a_next_owner_who_has_left_too() {
     for way in ["deletion", "erasure", "cleared", "long ago"] {
         let tracker = Tracker::new().await;

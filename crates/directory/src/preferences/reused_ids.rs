@@ -2,6 +2,8 @@
 //! choices must neither stop nor release messages to those addresses. Each is therefore handed to a *detached holder*:
 //! a former holder without an id, who has what the id had turned off until then.
 
+use std::collections::BTreeSet;
+
 use belfry_core::crypto::links::{EMAIL_LINK_TTL, LinkPayload};
 use belfry_core::policy::recent_addresses::RecentAddresses;
 use belfry_core::policy::removals::{RETENTION, Removals};
@@ -10,9 +12,10 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{Block, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
-use belfry_core::ports::suppressions::SuppressionEntry;
-use belfry_domain::UnixMs;
+use belfry_core::ports::suppressions::{REDACTED_ADDRESS, SuppressionEntry};
 use belfry_domain::exceptions::switches_at_address;
+use belfry_domain::{ChannelKind, UnixMs};
+use belfry_request::address;
 use futures::future::{join, try_join_all};
 
 use super::{PreferenceScope, PreferenceService, Result, absent_if_unreadable};
@@ -116,6 +119,40 @@ impl PreferenceService {
             links.push(link.clone());
         })
         .await
+    }
+
+    /// Returns the unsubscribe that the consent of the scope's person lifts. That is the id's own copy if `entry` is at
+    /// another address and may be a previous owner's, whose addresses an erasure can have made Belfry forget.
+    pub(super) async fn entry_to_lift(
+        &self,
+        scope: &PreferenceScope,
+        entry: SuppressionEntry,
+    ) -> Result<SuppressionEntry> {
+        let (Some(recipient), Some(person)) = (scope.recipient_ref(), self.person_hash(scope)) else {
+            return Ok(entry);
+        };
+        let hash = &entry.address_hash;
+        let is_linked = scope.address.as_ref().is_some_and(|address| address.hash == *hash);
+        if entry.channel != ChannelKind::Email || *hash == person || is_linked {
+            return Ok(entry);
+        }
+        let profile = self.load_profile(scope).await?;
+        let hashes_of = |email| address::all_hashes(&self.platform.secret, ChannelKind::Email, email);
+        if profile.email.as_ref().is_none_or(|mailbox| hashes_of(&mailbox.email.0).contains(hash)) {
+            return Ok(entry);
+        }
+        let mut followed = self.load_suppressions(&PreferenceScope::of_recipient(&recipient), &[]).await?;
+        followed.retain(|other| other.address_hash == *hash && !other.is_expired(self.platform.clock.now()));
+        // An entry has no mask after an erasure, or if its email's record was gone, so that the email's age is unknown.
+        let is_of_this_owner = |other: &SuppressionEntry| {
+            other.address_mask != REDACTED_ADDRESS && profile.owned_since() <= Some(other.since)
+        };
+        // The list is empty if the id has just left the address because of another entry.
+        if !followed.is_empty() && followed.iter().all(is_of_this_owner) {
+            return Ok(entry);
+        }
+        self.leave_unsubscribed_addresses(&recipient, std::slice::from_ref(hash), followed).await?;
+        Ok(SuppressionEntry { address_hash: person, people: BTreeSet::new(), ..entry })
     }
 
     /// The id keeps copies of its unsubscribes, so that its next owner and their addresses no longer affect each other.

@@ -73,6 +73,7 @@ impl PreferenceService {
         let covers_others = snapshot.has_categories(kind.category);
         let exception = Resubscription { category: kind.category.to_owned(), brand: scope.workspace.clone() };
         for entry in entries {
+            let entry = self.entry_to_lift(scope, entry).await?;
             self.keep_others_unsubscribed(scope, &entry).await?;
             let is_within_scope = entry.brand.is_some() || scope.workspace.is_none();
             if entry.category.as_deref() == Some(kind.category) && is_within_scope && !covers_others {
@@ -108,7 +109,8 @@ impl PreferenceService {
         let actor = SET_ON_PREFERENCES_PAGE;
         let consent = self.new_consent(actor, entry.channel, entry.brand.as_deref(), category);
         self.change(scope, actor, |stored| add_consent(stored, &consent)).await?;
-        self.keep_others_unsubscribed(scope, entry).await?;
+        let entry = self.entry_to_lift(scope, entry.clone()).await?;
+        self.keep_others_unsubscribed(scope, &entry).await?;
         self.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
     }
 
