@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::sync::Notify;
 
 use crate::addresses_alone::is_sent;
-use crate::former_holders::email_of_category;
+use crate::former_holders::{email_of_category, erase};
 use crate::test_app::{TestApp, TestAppOptions};
 use crate::test_tracker::Tracker;
 
@@ -137,4 +137,22 @@ async fn a_first_opt_out_is_kept() {
 #[tokio::test]
 async fn a_first_opt_out_keeps_its_exception() {
     assert_every_order(None, ("PUT", only_mentions()), [true, false]).await;
+}
+
+#[tokio::test]
+async fn an_opt_out_between_the_steps_of_an_erasure_stays_at_the_address() {
+    for step_count in 1.. {
+        let tracker = Tracker::new().await;
+        for _ in 0..step_count {
+            if tracker.ok("POST /v1/erasures", json!({"recipient": "ann"})).await.json()["done"] == true {
+                return assert!(step_count > 1);
+            }
+        }
+        tracker.ok("PUT /v1/preferences/ann", only_mentions()).await;
+        erase(&tracker, "ann").await;
+        for (category, expected) in [("mentions", true), ("comments", false)] {
+            let is_sent = is_sent(&tracker, email_of_category(category, "ann@example.com")).await;
+            assert_eq!(is_sent, expected, "{category} after {step_count} steps");
+        }
+    }
 }

@@ -32,8 +32,8 @@ pub(crate) struct FormerHolders {
 }
 
 impl PreferenceService {
-    /// Call this before the profile is deleted. An erasure keeps no address for an opt-out that may never come.
-    pub(crate) async fn remember_addresses(&self, recipient: &RecipientRef, profile: &Profile) -> Result<()> {
+    /// Call this before the profile is deleted. An erasure ends with [`Self::erase_recent_addresses`].
+    pub async fn remember_addresses(&self, recipient: &RecipientRef, profile: &Profile) -> Result<()> {
         let hashes = self.address_hashes(profile);
         self.add_recent_addresses(recipient, &hashes).await?;
         if !hashes.is_empty() && self.may_miss_opt_outs().await {
@@ -44,7 +44,10 @@ impl PreferenceService {
 
     /// Forgets the addresses that no opt-out or block needs.
     pub async fn erase_recent_addresses(&self, recipient: &RecipientRef) -> Result<()> {
-        if !self.has_opt_outs(recipient).await? {
+        if self.has_opt_outs(recipient).await? {
+            // The request that stored them may not have linked the addresses yet.
+            self.settle_former_addresses(recipient).await?;
+        } else {
             self.unlink(recipient, &self.retained(recipient).await?.former_addresses).await?;
         }
         self.remove_recent_addresses(recipient).await

@@ -115,6 +115,10 @@ impl PreferenceService {
     /// Returns false if the source has changed.
     async fn copy_opt_outs(&self, source: Source<'_>) -> Result<bool> {
         let preferences = source.record.preferences.clone().into_opt_outs();
+        if preferences.has_opt_outs() {
+            // Exceptions are kept at linked addresses, and the request that stored them may not have linked any yet.
+            self.settle_former_addresses(source.recipient).await?;
+        }
         let location = RetainedOptOuts::location(&self.platform.secret, source.recipient);
         let retain = |record, now| {
             RetainedOptOuts { preferences: preferences.clone(), ..RetainedOptOuts::from_record(record) }

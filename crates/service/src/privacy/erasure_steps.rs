@@ -58,6 +58,11 @@ impl ErasureStep<'_> {
                     recipients.note_deletion(&self.owner, recipient_id).await?;
                     store_deadline::renew();
                 }
+                // An opt-out can still arrive until the erasure's last step.
+                if self.erased_at.is_none() {
+                    let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
+                    self.privacy.directory.preferences.remember_addresses(&recipient, &stored.profile).await?;
+                }
                 recipients.note_deleted_sequence(&self.owner, recipient_id, &stored.profile).await?;
                 self.keep_opt_outs_at_addresses(recipient_id, &stored.profile).await?;
             }
