@@ -286,6 +286,21 @@ async fn every_order_of_an_unsubscribe_and_a_reuse_keeps_it_from_the_next_owners
 }
 
 #[tokio::test]
+async fn an_unsubscribe_from_an_old_email_does_not_follow_someone_who_shared_its_address() {
+    let tracker = Tracker::new().await;
+    tracker.ok("PUT /v1/recipients/cy", json!({"email": "ann@example.com"})).await;
+    let page = page_of_id(&tracker, "ann@example.com").await;
+    remove_ann(&tracker, false).await;
+    give_id_to_bob(&tracker).await;
+    visit(&tracker.app, Method::POST, &page, ONE_CLICK).await;
+    tracker.ok("PUT /v1/recipients/cy", json!({"email": "cy@example.com"})).await;
+    let mut to_cy = email_of_category("mentions", "cy@example.com");
+    to_cy["to"]["recipient"] = "cy".into();
+    assert!(is_sent(&tracker, to_cy).await);
+    assert_eq!(reach_ann(&tracker).await, [false, true]);
+}
+
+#[tokio::test]
 async fn an_old_email_lifts_no_opt_out_of_a_next_owner_who_has_left_too() {
     for way in ["deletion", "erasure", "cleared", "long ago"] {
         let tracker = Tracker::new().await;

@@ -27,10 +27,8 @@ impl PreferenceService {
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
         let maker = maker.filter(|_| entry.kind == SuppressionKind::Unsubscribe && entry.channel == ChannelKind::Email);
-        if let Some(maker) = maker
-            && self.platform.format_permits("recording who unsubscribed").await
-        {
-            entry.people = [RetainedOptOuts::person_hash(&self.platform.secret, maker)].into();
+        if let Some(maker) = maker {
+            self.note_maker(&mut entry, maker).await;
         }
         let result = write_or_widen(&*self.suppressions, owner, entry, on_conflict).await?;
         if let (PutSuppressionResult::Stored(stored), Some(maker)) = (&result, maker) {
@@ -40,6 +38,13 @@ impl PreferenceService {
             }
         }
         Ok(result)
+    }
+
+    /// Keeps the unsubscribe from following others who leave its address.
+    pub(super) async fn note_maker(&self, entry: &mut SuppressionEntry, maker: &RecipientRef) {
+        if self.platform.format_permits("recording who unsubscribed").await {
+            entry.people = [RetainedOptOuts::person_hash(&self.platform.secret, maker)].into();
+        }
     }
 
     /// Call this before the consent of the scope's person lifts or narrows an unsubscribe.

@@ -12,7 +12,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{Block, RecipientRef};
 use belfry_core::ports::recipients::ProfileSwap;
-use belfry_core::ports::suppressions::{REDACTED_ADDRESS, SuppressionEntry};
+use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, REDACTED_ADDRESS, SuppressionEntry};
 use belfry_domain::exceptions::switches_at_address;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
@@ -20,7 +20,7 @@ use futures::future::{join, try_join_all};
 
 use super::{PreferenceScope, PreferenceService, Result, absent_if_unreadable};
 use crate::recipients::guests::is_guest;
-use crate::suppressions::update_entry;
+use crate::suppressions::{update_entry, write_or_widen};
 
 impl PreferenceService {
     /// Detaches the former addresses of the ids that these writes give to someone else, and returns those writes. Call
@@ -214,8 +214,15 @@ impl PreferenceService {
         Ok(profile.owned_since().max(removals.owned_since) > Some(sent_at) || self.read(&holder).await?.is_some())
     }
 
-    /// Gives the id a copy of an unsubscribe from an earlier email, because its reader may have the id again.
-    pub async fn unsubscribe_reused_id(&self, recipient: &RecipientRef, entry: &SuppressionEntry) -> Result<()> {
+    /// Stores an unsubscribe from an earlier email. The id gets a copy, because the email's reader may have it again.
+    pub async fn unsubscribe_reused_id(
+        &self,
+        recipient: &RecipientRef,
+        mut entry: SuppressionEntry,
+        on_conflict: OnConflict,
+    ) -> Result<PutSuppressionResult> {
+        self.note_maker(&mut entry, recipient).await;
+        let result = write_or_widen(&*self.suppressions, &recipient.owner, entry.clone(), on_conflict).await?;
         let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
         let mut copy = SuppressionEntry { since: self.platform.clock.now(), ..entry.clone() };
         copy.redact();
@@ -223,7 +230,7 @@ impl PreferenceService {
         if self.settle_former_addresses(recipient).await? {
             self.withdraw_consents(recipient, entry.category.as_deref()).await?;
         }
-        Ok(())
+        Ok(result)
     }
 
     /// Whether an email's link must no longer act for its recipient. See [`Self::has_new_owner`].

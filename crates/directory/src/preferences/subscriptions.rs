@@ -143,14 +143,15 @@ impl PreferenceService {
             brand: brand.map(str::to_owned),
             ..SuppressionEntry::new(address.clone(), SuppressionKind::Unsubscribe, origin, self.platform.clock.now())
         };
-        let maker = scope.recipient_ref().filter(|maker| !is_guest(&maker.recipient));
-        match self.store_suppression(&scope.owner, entry, maker.as_ref(), OnConflict::Replace).await? {
-            PutSuppressionResult::Stored(stored) => match scope.reused_id.clone().filter(|id| !is_guest(id)) {
-                Some(recipient) => {
-                    self.unsubscribe_reused_id(&RecipientRef { owner: scope.owner.clone(), recipient }, &stored).await
-                }
-                None => Ok(()),
-            },
+        let result = if let Some(recipient) = scope.reused_id.clone().filter(|id| !is_guest(id)) {
+            let reused = RecipientRef { owner: scope.owner.clone(), recipient };
+            self.unsubscribe_reused_id(&reused, entry, OnConflict::Replace).await?
+        } else {
+            let maker = scope.recipient_ref().filter(|maker| !is_guest(&maker.recipient));
+            self.store_suppression(&scope.owner, entry, maker.as_ref(), OnConflict::Replace).await?
+        };
+        match result {
+            PutSuppressionResult::Stored(_) => Ok(()),
             PutSuppressionResult::TooMany => {
                 Err(StoreError::Unavailable("the address has reached its limit of suppressions".into()))
             }

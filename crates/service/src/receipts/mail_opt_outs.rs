@@ -75,21 +75,19 @@ impl ReceiptService {
         person: Option<String>,
         notification: Option<&Notification>,
     ) -> Result<PutSuppressionResult, StoreError> {
-        let store_at_address = |entry| self.preferences.store_suppression(owner, entry, None, OnConflict::KeepLonger);
         let Some(person) = person.filter(|_| entry.kind == SuppressionKind::Unsubscribe) else {
-            return store_at_address(entry).await;
+            return self.preferences.store_suppression(owner, entry, None, OnConflict::KeepLonger).await;
         };
         let maker = match notification.and_then(|notification| notification.recipient.clone()) {
             Some(recipient) => RecipientRef { owner: owner.clone(), recipient },
             None => RetainedOptOuts::location_of_hash(owner, person),
         };
         let sent_at = notification.map_or(entry.since, |notification| notification.created_at);
-        if !self.preferences.has_new_owner(&maker, &entry.address_hash, sent_at).await? {
-            return self.preferences.store_suppression(owner, entry, Some(&maker), OnConflict::KeepLonger).await;
+        if self.preferences.has_new_owner(&maker, &entry.address_hash, sent_at).await? {
+            self.preferences.unsubscribe_reused_id(&maker, entry, OnConflict::KeepLonger).await
+        } else {
+            self.preferences.store_suppression(owner, entry, Some(&maker), OnConflict::KeepLonger).await
         }
-        let result = store_at_address(entry.clone()).await?;
-        self.preferences.unsubscribe_reused_id(&maker, &entry).await?;
-        Ok(result)
     }
 
     /// Stores the suppression that the event calls for, once.
