@@ -1,1 +1,0 @@
-import{Nn as e,g as t,jn as n,rr as r,tr as i}from"../app.js";import{t as a}from"./Engagement-CZtO4x0B.js";var o=e(`<!> <!>`,1);function s(e){var s=o(),c=i(s);t(c,{});var l=r(c,2);a(l,{}),n(e,s)}export{s as default};

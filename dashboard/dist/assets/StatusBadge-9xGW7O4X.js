@@ -1,1 +1,0 @@
-import{B as e,Cr as t,Hn as n,In as r,On as i,Xn as a,br as o,hr as s,jn as c,yr as l}from"../app.js";import{n as u,t as d}from"./status-CjEWqkUP.js";function f(f,p){o(p,!0);{let o=s(()=>u(p.state));e(f,{get tone(){return n(o)},children:(e,n)=>{t();var o=r();a(e=>i(o,e),[()=>p.label??d(p.state)]),c(e,o)},$$slots:{default:!0}})}l()}export{f as t};

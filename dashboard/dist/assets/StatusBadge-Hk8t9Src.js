@@ -1,0 +1,1 @@
+import{B as e,Hn as d,Ln as u,Mn as r,Zn as i,br as a,gr as o,kn as s,wr as c,xr as l}from"../app.js";import{n,t}from"./status-CjEWqkUP.js";function f(f,p){l(p,!0);{let a=o(()=>n(p.state));e(f,{get tone(){return d(a)},children:(e,d)=>{c();var a=u();i(e=>s(a,e),[()=>p.label??t(p.state)]),r(e,a)},$$slots:{default:!0}})}a()}export{f as t};
