@@ -1,7 +1,7 @@
 # The system that the scripts expect. scripts/prepare installs the rest.
 
-# Debian 12 has Node.js 18, and the dashboard's build needs 20.19 or later.
-FROM node:20-bookworm-slim AS node
+# Debian 12 has Node.js 18, and the project needs 26.
+FROM node:26-bookworm-slim AS node
 # scripts/prepare installs mdBook, Helm, Compose, actionlint and RabbitMQ 4 only if it finds micromamba.
 FROM mambaorg/micromamba:2.3.2 AS micromamba
 
@@ -13,7 +13,7 @@ COPY --from=micromamba /bin/micromamba /usr/local/bin/micromamba
 # The checkout belongs to the runner's user, so Git would refuse to read it as root.
 # scripts/release/previous-release uses gh.
 # hadolint ignore=DL3008
-RUN node /opt/npm/bin/npm-cli.js install --global npm@11 \
+RUN node /opt/npm/bin/npm-cli.js install --global npm@12 \
     && rustup component add clippy rustfmt \
     && git config --system --add safe.directory /belfry \
     && apt-get update \
