@@ -10,7 +10,7 @@ exports.inPath = inPath;
 const errors_js_1 = require("./errors.js");
 /** Returns an idempotency key for one call and its retries. The prefix lets the server forget it after an hour. */
 function retryKey() {
-    // Node.js 18 and React Native have no global `crypto`. The key must be unique, but is no secret.
+    // React Native has no global `crypto`. The key must be unique, but is no secret.
     const words = typeof crypto === "undefined"
         ? Array.from({ length: 4 }, () => Math.floor(Math.random() * 2 ** 32))
         : crypto.getRandomValues(new Uint32Array(4));
