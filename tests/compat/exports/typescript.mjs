@@ -20,6 +20,8 @@ const program = ts.createProgram(sources, {
   jsx: ts.JsxEmit.ReactJSX,
   lib: ["lib.es2022.d.ts"],
   noResolve: true,
+  // The released lists were recorded without strict null checks.
+  strict: false,
   types: [],
 });
 const checker = program.getTypeChecker();
