@@ -4,14 +4,12 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Generic, Protocol, TypeVar, runtime_checkable
+from typing import Any, Protocol, runtime_checkable
 from urllib.parse import quote
 
 import httpx
 
 from .errors import NoAnswer, Refused
-
-T = TypeVar("T")
 
 
 @runtime_checkable
@@ -22,7 +20,7 @@ class Model(Protocol):
 
 
 @dataclass(frozen=True)
-class Call(Generic[T]):
+class Call[T]:
     """One request, and how to read its successful response."""
 
     method: str
@@ -46,7 +44,7 @@ class Call(Generic[T]):
 
 
 @dataclass(frozen=True)
-class Listing(Generic[T]):
+class Listing[T]:
     """A list that is read page by page. A page may be empty although later ones are not."""
 
     path: str
@@ -63,11 +61,11 @@ class Listing(Generic[T]):
         return Call(self.method, self.path, parse, fields)
 
 
-def json_as(parse: Callable[[Any], T]) -> Callable[[httpx.Response], T]:
+def json_as[T](parse: Callable[[Any], T]) -> Callable[[httpx.Response], T]:
     return lambda response: parse(response.json())
 
 
-def receipt_as(parse: Callable[[Any, bool, str], T]) -> Callable[[httpx.Response], T]:
+def receipt_as[T](parse: Callable[[Any, bool, str], T]) -> Callable[[httpx.Response], T]:
     """Also passes on whether the request was a duplicate, and which region answered."""
     return lambda response: parse(
         response.json(), response.headers.get("idempotency-replayed") == "true", response.extensions["belfry_home"]

@@ -3,14 +3,11 @@
 import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, get_args
+from typing import Any, Concatenate, Protocol, get_args
 
 import httpx
 
 from ._calls import Call, Listing
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class SyncClient(Protocol):
@@ -21,15 +18,15 @@ class AsyncClient(Protocol):
     http: httpx.AsyncClient
 
 
-def run(client: SyncClient, call: Call[T]) -> T:
+def run[T](client: SyncClient, call: Call[T]) -> T:
     return call.result(client.http.send(call.request(client.http)))
 
 
-async def run_async(client: AsyncClient, call: Call[T]) -> T:
+async def run_async[T](client: AsyncClient, call: Call[T]) -> T:
     return call.result(await client.http.send(call.request(client.http)))
 
 
-def method(operation: Callable[P, Call[T]]) -> Callable[Concatenate[SyncClient, P], T]:
+def method[**P, T](operation: Callable[P, Call[T]]) -> Callable[Concatenate[SyncClient, P], T]:
     def call(self: SyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return run(self, operation(*args, **kwargs))
 
@@ -37,7 +34,9 @@ def method(operation: Callable[P, Call[T]]) -> Callable[Concatenate[SyncClient, 
     return call
 
 
-def async_method(operation: Callable[P, Call[T]]) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
+def async_method[**P, T](
+    operation: Callable[P, Call[T]],
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     async def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return await run_async(self, operation(*args, **kwargs))
 
@@ -45,7 +44,7 @@ def async_method(operation: Callable[P, Call[T]]) -> Callable[Concatenate[AsyncC
     return call
 
 
-def iterator(operation: Callable[P, Listing[T]]) -> Callable[Concatenate[SyncClient, P], Iterator[T]]:
+def iterator[**P, T](operation: Callable[P, Listing[T]]) -> Callable[Concatenate[SyncClient, P], Iterator[T]]:
     def iterate(self: SyncClient, /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
         listing, cursor = operation(*args, **kwargs), None
         while True:
@@ -58,7 +57,9 @@ def iterator(operation: Callable[P, Listing[T]]) -> Callable[Concatenate[SyncCli
     return iterate
 
 
-def async_iterator(operation: Callable[P, Listing[T]]) -> Callable[Concatenate[AsyncClient, P], AsyncIterator[T]]:
+def async_iterator[**P, T](
+    operation: Callable[P, Listing[T]],
+) -> Callable[Concatenate[AsyncClient, P], AsyncIterator[T]]:
     async def iterate(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> AsyncIterator[T]:
         listing, cursor = operation(*args, **kwargs), None
         while True:

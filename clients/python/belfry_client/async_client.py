@@ -138,7 +138,7 @@ class AsyncBelfry:
             await asyncio.sleep(batch.wait)
         return batch.results()
 
-    def mailbox(self, to: str) -> "AsyncMailbox":
+    def mailbox(self, to: str) -> AsyncMailbox:
         """For your own tests: reads what would have been sent to one address."""
         return AsyncMailbox(self.http, to, self._timeout)
 

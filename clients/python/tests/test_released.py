@@ -33,7 +33,7 @@ class Released(unittest.TestCase):
             count += 1
             try:
                 value = functools.reduce(getattr, name.split("."), importlib.import_module(module))
-            except (ImportError, AttributeError):
+            except ImportError, AttributeError:
                 problems.append(f"{module}:{name} is gone")
                 continue
             if old is not None:

@@ -6,7 +6,7 @@ import os
 import time
 import unittest
 from collections.abc import Callable, Iterator, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import httpx
 from belfry_client import Belfry, NoAnswer, Retry
@@ -20,9 +20,6 @@ TIMESTAMP = 1_800_000_000_000
 
 class Change(Protocol):
     version: int
-
-
-Row = TypeVar("Row", bound=Change)
 
 
 def reset() -> None:
@@ -89,7 +86,7 @@ def waiting(workflow: str) -> list[str]:
     )
 
 
-def in_every_order(job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -> Iterator[list[Row]]:
+def in_every_order[Row: Change](job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -> Iterator[list[Row]]:
     """Runs the job for the changes in each order, and yields those that no newer one had overtaken.
 
     After the order in which every change took effect, it repeats them all and yields again.
@@ -109,7 +106,7 @@ def in_every_order(job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -
             yield current
 
 
-def with_one_timestamp(job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -> None:
+def with_one_timestamp[Row: Change](job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -> None:
     """Runs the job for each change in turn, with one timestamp as the version of all, and then repeats the first."""
     for change in map(copy.copy, [*changes, changes[0]]):
         change.version = TIMESTAMP
@@ -134,7 +131,7 @@ class FailingTransport(httpx.HTTPTransport):
         return response
 
 
-def through_belfry_outage(job: Callable[[Belfry, Row], None], change: Row) -> None:
+def through_belfry_outage[Row: Change](job: Callable[[Belfry, Row], None], change: Row) -> None:
     """Retries the job as a queue would. Each attempt gets a little further before the connection fails."""
     for lost in itertools.count():
         transport = FailingTransport(lost)
@@ -149,7 +146,7 @@ def through_belfry_outage(job: Callable[[Belfry, Row], None], change: Row) -> No
         return
 
 
-def through_provider_outage(job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -> None:
+def through_provider_outage[Row: Change](job: Callable[[Belfry, Row], None], changes: Sequence[Row]) -> None:
     """Runs the job for each change while every call to the outbox fails, and lets each message make a first attempt."""
     belfry.http.put("/v1/outbox/misbehaviour", json={"fail_next": 1000}).raise_for_status()
     try:

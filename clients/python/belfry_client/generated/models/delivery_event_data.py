@@ -156,7 +156,7 @@ class DeliveryEventData:
                 metadata_type_0 = DeliveryEventDataMetadataType0.from_dict(data)
 
                 return metadata_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(DeliveryEventDataMetadataType0 | None, data)
 

@@ -140,7 +140,7 @@ class GuestRecipient:
                 attributes_type_0 = GuestRecipientAttributesType0.from_dict(data)
 
                 return attributes_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(GuestRecipientAttributesType0 | None | Unset, data)
 

@@ -169,7 +169,7 @@ class ImportedRecipient:
                 attributes_type_0 = ImportedRecipientAttributesType0.from_dict(data)
 
                 return attributes_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(ImportedRecipientAttributesType0 | None | Unset, data)
 

@@ -144,7 +144,7 @@ class InlineRecipient:
                 attributes_type_0 = InlineRecipientAttributesType0.from_dict(data)
 
                 return attributes_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(InlineRecipientAttributesType0 | None | Unset, data)
 

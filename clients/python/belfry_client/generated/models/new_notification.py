@@ -277,7 +277,7 @@ class NewNotification:
                 send_at_type_0 = datetime.datetime.fromisoformat(data)
 
                 return send_at_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             if not isinstance(data, dict):
                 raise TypeError()

@@ -222,7 +222,7 @@ class NewTopicNotification:
                 actor_type_1 = InlineRecipient.from_dict(data)
 
                 return actor_type_1
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(InlineRecipient | str | Unset, data)
 
@@ -296,7 +296,7 @@ class NewTopicNotification:
                 send_at_type_0 = datetime.datetime.fromisoformat(data)
 
                 return send_at_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             if not isinstance(data, dict):
                 raise TypeError()

@@ -202,7 +202,7 @@ class NewTrigger:
                 actor_type_1 = InlineRecipient.from_dict(data)
 
                 return actor_type_1
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(InlineRecipient | str | Unset, data)
 

@@ -159,7 +159,7 @@ class Preferences:
                 quiet_hours_type_0 = QuietHours.from_dict(data)
 
                 return quiet_hours_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(None | QuietHours | Unset, data)
 

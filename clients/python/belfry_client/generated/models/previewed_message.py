@@ -124,7 +124,7 @@ class PreviewedMessage:
                 error_type_0 = TemplateRenderError.from_dict(data)
 
                 return error_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(None | TemplateRenderError | Unset, data)
 
@@ -143,7 +143,7 @@ class PreviewedMessage:
                 componentsschemas_message_type_0 = MessageType0.from_dict(data)
 
                 return componentsschemas_message_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             try:
                 if not isinstance(data, dict):
@@ -151,7 +151,7 @@ class PreviewedMessage:
                 componentsschemas_message_type_1 = MessageType1.from_dict(data)
 
                 return componentsschemas_message_type_1
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             try:
                 if not isinstance(data, dict):
@@ -159,7 +159,7 @@ class PreviewedMessage:
                 componentsschemas_message_type_2 = MessageType2.from_dict(data)
 
                 return componentsschemas_message_type_2
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             try:
                 if not isinstance(data, dict):
@@ -167,7 +167,7 @@ class PreviewedMessage:
                 componentsschemas_message_type_3 = MessageType3.from_dict(data)
 
                 return componentsschemas_message_type_3
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             try:
                 if not isinstance(data, dict):
@@ -175,7 +175,7 @@ class PreviewedMessage:
                 componentsschemas_message_type_4 = MessageType4.from_dict(data)
 
                 return componentsschemas_message_type_4
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             try:
                 if not isinstance(data, dict):
@@ -183,7 +183,7 @@ class PreviewedMessage:
                 componentsschemas_message_type_5 = MessageType5.from_dict(data)
 
                 return componentsschemas_message_type_5
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(
                 MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | None | Unset,

@@ -135,7 +135,7 @@ class ProfilePatch:
                 attributes_type_0 = ProfilePatchAttributesType0.from_dict(data)
 
                 return attributes_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(None | ProfilePatchAttributesType0 | Unset, data)
 

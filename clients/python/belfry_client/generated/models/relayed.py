@@ -70,7 +70,7 @@ class Relayed:
                     componentsschemas_taken_type_0 = Receipt.from_dict(data)
 
                     return componentsschemas_taken_type_0
-                except (TypeError, ValueError, AttributeError, KeyError):
+                except TypeError, ValueError, AttributeError, KeyError:
                     pass
                 if not isinstance(data, dict):
                     raise TypeError()

@@ -189,7 +189,7 @@ class ReplyEventData:
                 metadata_type_0 = ReplyEventDataMetadataType0.from_dict(data)
 
                 return metadata_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(None | ReplyEventDataMetadataType0, data)
 

@@ -78,7 +78,7 @@ class RoutedRequest:
                 request_type_0 = RoutedRequestRequestType0.from_dict(data)
 
                 return request_type_0
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(None | RoutedRequestRequestType0 | Unset, data)
 

@@ -79,7 +79,7 @@ class TriggerAudience:
                         recipients_item_type_1 = InlineRecipient.from_dict(data)
 
                         return recipients_item_type_1
-                    except (TypeError, ValueError, AttributeError, KeyError):
+                    except TypeError, ValueError, AttributeError, KeyError:
                         pass
                     try:
                         if not isinstance(data, dict):
@@ -87,7 +87,7 @@ class TriggerAudience:
                         recipients_item_type_2 = GuestRecipient.from_dict(data)
 
                         return recipients_item_type_2
-                    except (TypeError, ValueError, AttributeError, KeyError):
+                    except TypeError, ValueError, AttributeError, KeyError:
                         pass
                     return cast(GuestRecipient | InlineRecipient | str, data)
 

@@ -163,7 +163,7 @@ class WorkflowStep:
                 componentsschemas_workflow_delay_type_1 = WorkflowDelayFields.from_dict(data)
 
                 return componentsschemas_workflow_delay_type_1
-            except (TypeError, ValueError, AttributeError, KeyError):
+            except TypeError, ValueError, AttributeError, KeyError:
                 pass
             return cast(str | Unset | WorkflowDelayFields, data)
 
