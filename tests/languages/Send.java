@@ -10,7 +10,7 @@ final class Send {
   private Send() {}
 
   /** Sends one notification with the generated Java client, and prints its id. */
-  public static void main(String[] args) throws ApiException {
+  static void main() throws ApiException {
     var client = new ApiClient();
     client.updateBaseUri(System.getenv("BELFRY_SERVER"));
     client.setRequestInterceptor(
@@ -24,6 +24,6 @@ final class Send {
     var taken = new NotificationsApi(client).send("order-42/shipped", notification, null);
     // Of a late duplicate, the server remembers only the id and the state.
     var isReceipt = taken.getActualInstance() instanceof Receipt;
-    System.out.println(isReceipt ? taken.getReceipt().getId() : taken.getRemembered().getId());
+    IO.println(isReceipt ? taken.getReceipt().getId() : taken.getRemembered().getId());
   }
 }

@@ -32,7 +32,7 @@ type Receipt struct {
 
 // Send sends one message for each key. Build the key from your own ids.
 func (c *Client) Send(ctx context.Context, key string, n Notification) (Receipt, error) {
-	return post[Receipt](ctx, c, "/v1/notifications", key, n)
+	return c.post[Receipt](ctx, "/v1/notifications", key, n)
 }
 
 // Audience is the people for whom a workflow runs.
@@ -49,7 +49,7 @@ type Trigger struct {
 
 // Trigger starts the workflow once for each key, and returns the trigger's id.
 func (c *Client) Trigger(ctx context.Context, workflow, key string, t Trigger) (string, error) {
-	triggered, err := post[struct{ ID string }](ctx, c, "/v1/workflows/"+url.PathEscape(workflow)+"/trigger", key, t)
+	triggered, err := c.post[struct{ ID string }](ctx, "/v1/workflows/"+url.PathEscape(workflow)+"/trigger", key, t)
 	return triggered.ID, err
 }
 
@@ -64,7 +64,7 @@ type Code struct {
 
 // SendCode sends a one-time code to the stored recipient. The state is "suppressed" if the code cannot reach them.
 func (c *Client) SendCode(ctx context.Context, key string, code Code) (Receipt, error) {
-	sent, err := post[struct{ Notification Receipt }](ctx, c, "/v1/codes", key, code)
+	sent, err := c.post[struct{ Notification Receipt }](ctx, "/v1/codes", key, code)
 	return sent.Notification, err
 }
 
@@ -75,6 +75,6 @@ func (c *Client) CheckCode(ctx context.Context, code Code, entered string) (bool
 		check["binding"] = code.Binding
 	}
 	// Belfry repeats its answer for a key. With a key that is not fresh and random, a code could be used twice.
-	checked, err := post[struct{ Valid bool }](ctx, c, "/v1/codes/check", rand.Text(), check)
+	checked, err := c.post[struct{ Valid bool }](ctx, "/v1/codes/check", rand.Text(), check)
 	return checked.Valid, err
 }

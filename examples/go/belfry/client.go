@@ -53,11 +53,12 @@ type RefusedError struct {
 type FieldError struct{ Pointer, Detail string }
 
 func (e *RefusedError) Error() string {
-	message := fmt.Sprintf("belfry: %d %s: %s", e.Status, e.Code, e.Detail)
+	var message strings.Builder
+	fmt.Fprintf(&message, "belfry: %d %s: %s", e.Status, e.Code, e.Detail)
 	for _, field := range e.Fields {
-		message += "\n" + field.Pointer + ": " + field.Detail
+		fmt.Fprintf(&message, "\n%s: %s", field.Pointer, field.Detail)
 	}
-	return message
+	return message.String()
 }
 
 func (e *RefusedError) retryable() bool {
@@ -66,7 +67,7 @@ func (e *RefusedError) retryable() bool {
 }
 
 // post sends the same key and the same bytes in every attempt, so that Belfry acts on them once.
-func post[T any](ctx context.Context, c *Client, path, key string, request any) (result T, err error) {
+func (c *Client) post[T any](ctx context.Context, path, key string, request any) (result T, err error) {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return result, fmt.Errorf("belfry: encoding the request: %w", err)
@@ -78,8 +79,7 @@ func post[T any](ctx context.Context, c *Client, path, key string, request any) 
 			return result, err
 		}
 		wait := rand.N(backoff)
-		var refused *RefusedError
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*RefusedError](err); ok {
 			if !refused.retryable() {
 				return result, err
 			}

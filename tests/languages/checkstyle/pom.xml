@@ -1,4 +1,4 @@
-<!-- scripts/prepare copies the jars of Checkstyle. Versions from 13 on need Java 21. -->
+<!-- scripts/prepare copies the jars of Checkstyle. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>belfry</groupId>
@@ -8,7 +8,7 @@
     <dependency>
       <groupId>com.puppycrawl.tools</groupId>
       <artifactId>checkstyle</artifactId>
-      <version>12.3.1</version>
+      <version>14.6.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -20,16 +20,16 @@ func main() {
 	ctx := context.WithValue(context.Background(), belfry.ContextAccessToken, os.Getenv("BELFRY_API_KEY"))
 
 	notification := belfry.NotificationInput{
-		Class:     belfry.PtrString("receipt"),
-		Reference: belfry.PtrString("order-42"),
-		To:        belfry.Recipient{Email: belfry.PtrString("ada@example.com")},
+		Class:     new("receipt"),
+		Reference: new("order-42"),
+		To:        belfry.Recipient{Email: new("ada@example.com")},
 		Content: &belfry.Content{
-			Subject: belfry.PtrString("Order 42 has shipped"),
-			Text:    belfry.PtrString("It is on its way."),
+			Subject: new("Order 42 has shipped"),
+			Text:    new("It is on its way."),
 		},
 	}
 	request := client.NotificationsAPI.Send(ctx).IdempotencyKey("order-42/shipped").NotificationInput(notification)
-	for i := 0; i < 2; i++ {
+	for range 2 {
 		accepted, response, err := request.Execute()
 		if err != nil {
 			// The client does not retry. Executing the same request again is safe.

@@ -20,7 +20,7 @@ public final class Main {
   private Main() {}
 
   /** Runs one command. */
-  public static void main(String[] args) throws Exception {
+  static void main(String[] args) throws Exception {
     switch (args.length == 2 ? args[0] : "") {
       case "send" -> send(client(), args[1]);
       case "trigger" -> trigger(client(), args[1]);
@@ -36,7 +36,7 @@ public final class Main {
         "class", "transactional", "template", "order_shipped",
         "to", Map.of("email", "ann@example.com"),
         "data", Map.of("order", order)));
-    System.out.println(receipt.id());
+    IO.println(receipt.id());
   }
 
   private static void trigger(Belfry belfry, String comment)
@@ -45,7 +45,7 @@ public final class Main {
     var id = belfry.trigger("comment", "comment-" + comment, Map.of(
         "to", Map.of("recipients", List.of("ann")),
         "data", data));
-    System.out.println(id);
+    IO.println(id);
   }
 
   private static void sendCode(Belfry belfry, String request)
@@ -54,18 +54,18 @@ public final class Main {
     if (sent.state().equals("suppressed")) {
       throw new IllegalStateException("this address cannot receive codes");
     }
-    System.out.println(sent.id());
+    IO.println(sent.id());
   }
 
   private static void checkCode(Belfry belfry, String entered)
       throws IOException, InterruptedException {
     var valid = belfry.checkCode(Map.of("recipient", "ann", "purpose", "login", "code", entered));
-    System.out.println("valid: " + valid);
+    IO.println("valid: " + valid);
   }
 
   private static void listen(int port) throws IOException, EmptyWebhookSecretException {
     var handler = new WebhookHandler(env("BELFRY_EVENT_KEY"), (id, delivery) ->
-        System.out.println(id + " " + delivery.notification() + " " + delivery.state()));
+        IO.println(id + " " + delivery.notification() + " " + delivery.state()));
     var server = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
     server.createContext("/belfry-events", exchange -> {
       try (exchange) {
@@ -73,9 +73,9 @@ public final class Main {
         exchange.sendResponseHeaders(status, -1);
       }
     });
-    server.setExecutor(Executors.newCachedThreadPool());
+    server.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
     server.start();
-    System.out.println("listening on 127.0.0.1:" + server.getAddress().getPort());
+    IO.println("listening on 127.0.0.1:" + server.getAddress().getPort());
   }
 
   private static Belfry client() {

@@ -2,8 +2,6 @@ package com.example.shop.belfry;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import com.fasterxml.jackson.databind.DeserializationFeature;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.net.URI;
 import java.net.URLEncoder;
@@ -17,6 +15,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.json.JsonMapper;
 
 /**
  * Calls Belfry's HTTP API. Share one instance between threads. A request is a map with the fields
@@ -27,8 +27,7 @@ import java.util.concurrent.TimeoutException;
  * the same key.
  */
 public final class Belfry {
-  static final ObjectMapper JSON =
-      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+  static final JsonMapper JSON = new JsonMapper();
 
   private static final int MAX_ATTEMPTS = 6;
   private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(10);
@@ -95,7 +94,11 @@ public final class Belfry {
             .header("Idempotency-Key", key)
             .POST(HttpRequest.BodyPublishers.ofByteArray(JSON.writeValueAsBytes(body)))
             .build();
-    return JSON.readValue(sendWithRetries(request), type);
+    try {
+      return JSON.readValue(sendWithRetries(request), type);
+    } catch (JacksonException e) {
+      throw new IOException("unreadable response from " + request.uri(), e);
+    }
   }
 
   private byte[] sendWithRetries(HttpRequest request) throws IOException, InterruptedException {
@@ -115,7 +118,7 @@ public final class Belfry {
   }
 
   private byte[] sendOnce(HttpRequest request) throws IOException, InterruptedException {
-    // In Java 17, HttpRequest's own timeout does not cover the response's body.
+    // In Java 25, HttpRequest's own timeout does not cover the response's body.
     var pending = http.sendAsync(request, HttpResponse.BodyHandlers.ofByteArray());
     try {
       var response = pending.get(ATTEMPT_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);

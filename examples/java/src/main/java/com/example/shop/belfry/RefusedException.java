@@ -1,12 +1,13 @@
 package com.example.shop.belfry;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.node.MissingNode;
 import java.io.IOException;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.Set;
 import java.util.StringJoiner;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.MissingNode;
 
 /** A response other than 2xx. */
 public final class RefusedException extends IOException {
@@ -30,17 +31,17 @@ public final class RefusedException extends IOException {
     JsonNode problem;
     try {
       problem = Belfry.JSON.readTree(response.body());
-    } catch (IOException e) {
+    } catch (JacksonException _) {
       problem = MissingNode.getInstance(); // A proxy's error page need not be JSON.
     }
-    var detail = new StringJoiner("\n").add(problem.path("detail").asText(""));
+    var detail = new StringJoiner("\n").add(problem.path("detail").asString(""));
     for (var field : problem.path("errors")) {
-      detail.add(field.path("pointer").asText() + ": " + field.path("detail").asText());
+      detail.add(field.path("pointer").asString("") + ": " + field.path("detail").asString(""));
     }
     var seconds = response.headers().firstValue("Retry-After").filter(s -> s.matches("\\d{1,18}"));
     return new RefusedException(
         response.statusCode(),
-        problem.path("code").asText(""),
+        problem.path("code").asString(""),
         detail.toString(),
         Duration.ofSeconds(Long.parseLong(seconds.orElse("0"))));
   }

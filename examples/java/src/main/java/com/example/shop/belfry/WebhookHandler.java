@@ -52,15 +52,15 @@ public final class WebhookHandler {
       // The signature covers the raw body, so verify it before parsing.
       verifier.verify(payload, headers);
       var event = Belfry.JSON.readTree(payload);
-      if (event.path("type").asText().startsWith("belfry.delivery.")) {
+      if (event.path("type").asString("").startsWith("belfry.delivery.")) {
         var delivery = Belfry.JSON.treeToValue(event.get("data"), Delivery.class);
-        listener.accept(event.get("id").asText(), delivery);
+        listener.accept(event.get("id").asString(), delivery);
       }
       // Other types also get a 2xx, because rejected events eventually block the sink.
       return 204;
-    } catch (WebhookVerificationException e) {
+    } catch (WebhookVerificationException _) {
       return 401;
-    } catch (IOException | RuntimeException e) {
+    } catch (RuntimeException e) {
       LOG.log(System.Logger.Level.ERROR, "could not handle a Belfry event", e);
       return 500;
     }
