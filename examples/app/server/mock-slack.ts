@@ -17,7 +17,7 @@ export interface MockSlack {
   posts: SlackPost[];
 }
 
-function consentPage({ redirect_uri, state, scope }: Record<string, string>) {
+function consentPage({ redirect_uri, state, scope }: Record<string, string | undefined>) {
   return html`<!doctype html>
     <html lang="en">
       <title>Mock Slack</title>
