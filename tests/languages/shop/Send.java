@@ -1,3 +1,5 @@
+package shop;
+
 import org.openapitools.client.ApiClient;
 import org.openapitools.client.ApiException;
 import org.openapitools.client.api.NotificationsApi;
