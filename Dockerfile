@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 # The bundled SQLite and librdkafka are written in C and need a compiler.
 # hadolint ignore=DL3008
 RUN apt-get update \

@@ -1,6 +1,6 @@
 # Generated from the Dockerfile in the repository's root by scripts/railway-dockerfile. Do not edit.
 
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 # The bundled SQLite and librdkafka are written in C and need a compiler.
 # hadolint ignore=DL3008
 RUN apt-get update \
