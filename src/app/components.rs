@@ -385,8 +385,8 @@ pub async fn open_vault(config: &Config, stores: &Stores) -> Result<Arc<Vault>, 
 
 pub(super) fn generate_secret() -> [u8; 32] {
     let mut secret = [0; 32];
-    for chunk in secret.chunks_exact_mut(8) {
-        chunk.copy_from_slice(&SystemRng.next_u64().to_be_bytes());
+    for chunk in secret.as_chunks_mut().0 {
+        *chunk = SystemRng.next_u64().to_be_bytes();
     }
     secret
 }

@@ -195,7 +195,6 @@ impl ServerContext {
 }
 
 /// Runs the command line of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     let mut sources = ConfigSources::from_environment(None);
     let cli = parse_command_line(&sources);

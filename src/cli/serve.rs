@@ -62,7 +62,7 @@ pub(super) async fn run(context: &ServerContext, args: &ServeArgs) -> anyhow::Re
     let address_file = AddressFileGuard::default();
     // An ephemeral server writes nothing to disk, and commands can only use a node with the API role.
     let saves_local_files = !args.ephemeral && args.roles.has(Role::Api);
-    let local_dir = Some(LocalDir::of_store(&config.store.sqlite.path)).filter(|_| saves_local_files);
+    let local_dir = saves_local_files.then(|| LocalDir::of_store(&config.store.sqlite.path));
     let on_listening = |address: SocketAddr| match &local_dir {
         // Redis is shared, so the address is saved as soon as the server listens. With SQLite it is saved only after
         // startup succeeds, because another server may own the file.

@@ -5,8 +5,6 @@
 //! edit or re-record one to make a test pass. The tests use only the built program (or `BELFRY_TEST_PROGRAM`), and need
 //! `redis-server`, Postgres, libfaketime and `BELFRY_TEST_NODE_MODULES`.
 
-#![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
-
 mod api;
 mod commands;
 mod config_keys;

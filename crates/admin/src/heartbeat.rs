@@ -175,7 +175,7 @@ impl Admin {
         let (clock, mut last_reload_nonce) = (&self.deps.clock, None);
         let started_at = clock.now();
         let mut concealment = Concealment::After(None);
-        for heartbeat_number in 1_u64.. {
+        for heartbeat_number in 1..=u64::MAX {
             let heartbeat = self.build_heartbeat(started_at);
             // Errors are ignored: the engine reports an unavailable store, and the next heartbeat retries.
             with_store_timeout(

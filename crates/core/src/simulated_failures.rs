@@ -40,9 +40,9 @@ impl FailureInjector {
     #[must_use]
     pub fn take(&self) -> Option<SimulatedFailure> {
         let decrement = |remaining: u32| remaining.checked_sub(1);
-        SimulatedFailure::ALL.into_iter().find(|failure| {
-            self.0[*failure as usize].fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement).is_ok()
-        })
+        SimulatedFailure::ALL
+            .into_iter()
+            .find(|failure| self.0[*failure as usize].try_update(Ordering::SeqCst, Ordering::SeqCst, decrement).is_ok())
     }
 }
 

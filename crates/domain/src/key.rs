@@ -161,8 +161,8 @@ impl Key {
         let mut buffer = [0; 28];
         let text = &mut buffer[..prefix.len() + 24];
         text[..prefix.len()].copy_from_slice(prefix.as_bytes());
-        for (pair, byte) in text[prefix.len()..].chunks_exact_mut(2).zip(self.0) {
-            pair.copy_from_slice(&hex_digits(byte));
+        for (pair, byte) in text[prefix.len()..].as_chunks_mut().0.iter_mut().zip(self.0) {
+            *pair = hex_digits(byte);
         }
         out.write_str(std::str::from_utf8(text).unwrap_or_default())
     }
@@ -201,7 +201,7 @@ impl FromStr for Key {
             return Err(ParseIdError);
         }
         let mut key = [0; 12];
-        for (byte, pair) in key.iter_mut().zip(digits.chunks_exact(2)) {
+        for (byte, pair) in key.iter_mut().zip(digits.as_chunks::<2>().0) {
             let pair = std::str::from_utf8(pair).map_err(|_| ParseIdError)?;
             // `from_str_radix` accepts a leading sign, which is not a hex digit.
             if pair.starts_with('+') {

@@ -92,7 +92,11 @@ closed_set!(
 );
 closed_set!(
     /// The channels on which addresses can be suppressed.
-    SuppressedChannel = ChannelKind::ALL.iter().filter(|channel| supports_suppression(**channel)).map(|channel| channel.name()).collect()
+    SuppressedChannel = ChannelKind::ALL
+        .iter()
+        .filter(|channel| supports_suppression(**channel))
+        .map(|channel| channel.name())
+        .collect()
 );
 closed_set!(
     /// The origin of a suppression.

@@ -65,7 +65,7 @@ impl FailingStore {
             std::future::pending::<()>().await;
         }
         let decrement = |remaining: usize| (remaining != usize::MAX).then(|| remaining.saturating_sub(1));
-        match self.calls_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement) {
+        match self.calls_left.try_update(Ordering::SeqCst, Ordering::SeqCst, decrement) {
             Ok(0) => Err(StoreError::Unavailable("away".into())),
             Ok(_) | Err(_) => Ok(self.inner.get().unwrap()),
         }

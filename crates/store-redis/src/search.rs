@@ -95,7 +95,7 @@ impl RedisStore {
                 if page.records.len() == limit {
                     let has_more = chunk.last().is_some_and(|(chunk_end, _)| chunk_end != position)
                         || scans.iter().any(|scan| !scan.buffered.is_empty() || scan.resume_position.is_some());
-                    page.next_cursor = Some(*position).filter(|_| has_more);
+                    page.next_cursor = has_more.then_some(*position);
                     return Ok(page);
                 }
             }

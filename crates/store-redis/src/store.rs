@@ -453,7 +453,7 @@ impl RedisStore {
         let clock_position = u64::try_from(self.clock.now().0).unwrap_or(0) * POSITIONS_PER_MS;
         let advance = |newest: u64| Some(newest.max(clock_position) + count);
         let previous_newest =
-            self.newest_position.fetch_update(Ordering::SeqCst, Ordering::SeqCst, advance).unwrap_or_default();
+            self.newest_position.try_update(Ordering::SeqCst, Ordering::SeqCst, advance).unwrap_or_default();
         previous_newest.max(clock_position) + 1
     }
 

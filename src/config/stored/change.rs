@@ -155,7 +155,7 @@ fn remove_from_channels(settings: &mut StoredSettings, name: &str) {
         let was_only_provider = *providers == [name];
         providers.retain(|provider| provider != name);
         let is_empty = was_only_provider && !values.contains_key("routes");
-        settings.set(&key, Some(values).filter(|_| !is_empty));
+        settings.set(&key, (!is_empty).then_some(values));
     }
 }
 

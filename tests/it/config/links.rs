@@ -1,5 +1,4 @@
 use belfry_domain::preferences::ChannelToggles;
-use secrecy::ExposeSecret as _;
 
 use super::*;
 

@@ -48,8 +48,8 @@ fn texts_in_hint(field: &SettingField) -> Vec<&str> {
         FieldType::Json => Vec::from_iter(span("{ ", '}').or_else(|| span("{\"", '}'))),
         FieldType::Text | FieldType::List => {
             let parts = Vec::from_iter(hint.split('"'));
-            let is_own = |pair: &&[&str]| !OTHER_FIELD_MARKERS.iter().any(|marker| pair[0].ends_with(marker));
-            parts.chunks_exact(2).filter(is_own).map(|pair| pair[1]).chain(span("[", ']')).collect()
+            let is_own = |pair: &&[&str; 2]| !OTHER_FIELD_MARKERS.iter().any(|marker| pair[0].ends_with(marker));
+            parts.as_chunks().0.iter().filter(is_own).map(|pair| pair[1]).chain(span("[", ']')).collect()
         }
         _ => Vec::new(),
     }

@@ -82,7 +82,7 @@ async fn assert_every_order(before: Option<Value>, (method, change): (&str, Valu
         Arc::new(InterruptedStore { inner, plan: Mutex::default(), paused: Notify::new(), resumed: Notify::new() });
     let options = TestAppOptions { preferences: Some(store.clone()), ..TestAppOptions::default() };
     let tracker = Tracker::set_up(TestApp::with_options(options).await).await;
-    for call_count in 0.. {
+    for call_count in 0..=usize::MAX {
         for writes_until_crash in [Some(1), Some(2), None] {
             let id = format!("r{call_count}-{}", writes_until_crash.unwrap_or(0));
             let (address, deletion) = (format!("{id}@example.com"), format!("DELETE /v1/recipients/{id}"));
@@ -141,7 +141,7 @@ async fn a_first_opt_out_keeps_its_exception() {
 
 #[tokio::test]
 async fn an_opt_out_between_the_steps_of_an_erasure_stays_at_the_address() {
-    for step_count in 1.. {
+    for step_count in 1..=usize::MAX {
         let tracker = Tracker::new().await;
         for _ in 0..step_count {
             if tracker.ok("POST /v1/erasures", json!({"recipient": "ann"})).await.json()["done"] == true {

@@ -341,7 +341,7 @@ pub fn fail_after_writes(tracker: &Tracker, count: u32) {
 #[tokio::test]
 async fn a_form_that_failed_at_any_write_reaches_the_addresses_when_it_is_sent_again() {
     let form = Some("shown=mentions/email&was_on=mentions/email");
-    for write_count in 0.. {
+    for write_count in 0..=u32::MAX {
         let tracker = Tracker::new().await;
         let [stored, linked] = ["ann@example.com", "work@example.com"].map(|to| email_of_category("mentions", to));
         let path = page_of(&tracker, to_ann(linked.clone())).await + "/preferences";

@@ -252,7 +252,7 @@ impl DocumentStore for FailingDocuments {
 
 #[tokio::test]
 async fn slow_a_promotion_interrupted_at_any_write_is_completed_by_repeating_it() {
-    for writes in 0.. {
+    for writes in 0..=isize::MAX {
         let store = SqliteStore::in_memory(Arc::new(ShiftedClock::frozen()));
         let documents = Arc::new(FailingDocuments { store, writes_left: isize::MAX.into() });
         let options =

@@ -113,7 +113,7 @@ async fn every_way_of_storing_the_next_owner_detaches_the_address() {
 
 #[tokio::test]
 async fn a_write_of_the_next_owner_that_failed_at_any_step_is_completed_by_its_repeat() {
-    for write_count in 0.. {
+    for write_count in 0..=u32::MAX {
         let tracker = Tracker::new().await;
         let bobs_page = page_of_id(&tracker, "bob@example.com").await;
         let preferences = json!({"every": {"all": false}, "categories": {"mentions": {"email": true}}});

@@ -88,7 +88,7 @@ fn print_report(
     totals: &CancellationPage,
     (pause, exported_row_count): (Option<&PauseView>, Option<u64>),
 ) -> anyhow::Result<Exit> {
-    let corrected_run_advice = Some(&totals.corrected_run).filter(|_| !args.dry_run && totals.cancelled > 0);
+    let corrected_run_advice = (!args.dry_run && totals.cancelled > 0).then_some(&totals.corrected_run);
     if context.output.format == Format::Json {
         let mut body = totals_json(totals, args.dry_run);
         if let Some(CorrectedRun { code, text }) = corrected_run_advice {

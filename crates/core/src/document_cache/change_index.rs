@@ -204,7 +204,7 @@ pub fn is_change_index(stored_bytes: &[u8]) -> bool {
 }
 
 fn decode(stored_bytes: &[u8]) -> impl Iterator<Item = (Key, Revision)> {
-    stored_bytes.get(STAMP_LEN..).unwrap_or_default().chunks_exact(ENTRY_LEN).filter_map(|entry| {
+    stored_bytes.get(STAMP_LEN..).unwrap_or_default().as_chunks::<ENTRY_LEN>().0.iter().filter_map(|entry| {
         Some((Key::from_bytes(*entry.first_chunk()?), Revision::from_be_bytes(*entry.last_chunk()?)))
     })
 }

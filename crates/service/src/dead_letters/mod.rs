@@ -210,7 +210,7 @@ impl DeadLetterService {
         filter: &DeadLetterFilter,
         start_cursor: DeadLetterCursor,
     ) -> Result<(Vec<DeadLetter>, Option<DeadLetterCursor>)> {
-        let (mut dead_letters, mut next_cursor) = (Vec::new(), Some(start_cursor).filter(|_| filter.ids.is_empty()));
+        let (mut dead_letters, mut next_cursor) = (Vec::new(), filter.ids.is_empty().then_some(start_cursor));
         for id in &filter.ids {
             dead_letters.extend(self.get_of_kind(owner, *id, filter).await?);
         }

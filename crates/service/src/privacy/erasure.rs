@@ -207,7 +207,7 @@ impl PrivacyService {
         // If two callers erase the same person concurrently, the first to finish a step advances the state.
         let save_next_state = |saved_state: &mut Option<ErasureState>| {
             if saved_state.as_ref() == Some(&previous_state) {
-                *saved_state = Some(next_state.clone()).filter(|_| !report.is_done);
+                *saved_state = (!report.is_done).then(|| next_state.clone());
             }
         };
         self.platform.vault.update(document_key, save_next_state).await?;

@@ -35,7 +35,7 @@ pub fn decode_hex_into<'a>(text: &str, buffer: &'a mut [u8; 32]) -> Option<&'a [
     if !text.len().is_multiple_of(2) || length > buffer.len() {
         return None;
     }
-    for (byte, pair) in buffer.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
+    for (byte, pair) in buffer.iter_mut().zip(text.as_bytes().as_chunks().0) {
         *byte = decode_hex_pair(pair)?;
     }
     Some(&buffer[..length])
@@ -44,10 +44,10 @@ pub fn decode_hex_into<'a>(text: &str, buffer: &'a mut [u8; 32]) -> Option<&'a [
 /// Like [`decode_hex_into`], for any length.
 pub fn decode_hex(text: &str) -> Option<Vec<u8>> {
     let has_even_length = text.len().is_multiple_of(2);
-    has_even_length.then(|| text.as_bytes().chunks_exact(2).map(decode_hex_pair).collect())?
+    has_even_length.then(|| text.as_bytes().as_chunks().0.iter().map(decode_hex_pair).collect())?
 }
 
-fn decode_hex_pair(pair: &[u8]) -> Option<u8> {
+fn decode_hex_pair(pair: &[u8; 2]) -> Option<u8> {
     let (high, low) = (NIBBLES[usize::from(pair[0])], NIBBLES[usize::from(pair[1])]);
     (high | low < 16).then_some(high << 4 | low)
 }

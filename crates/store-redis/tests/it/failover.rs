@@ -25,7 +25,7 @@ async fn slow_a_failover_under_load_loses_no_replicated_write() {
             let (script_client, acknowledged_tokens, should_stop) =
                 (script_client.clone(), acknowledged_tokens.clone(), should_stop.clone());
             async move {
-                for call_index in 0.. {
+                for call_index in 0..=u32::MAX {
                     if should_stop.load(Ordering::SeqCst) {
                         return;
                     }

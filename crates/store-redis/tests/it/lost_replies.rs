@@ -222,7 +222,7 @@ async fn register_with_lost_replies(drop_count: usize) -> Vec<bool> {
     let server = RedisServer::start_default();
     let (harness, _, proxy) = store_behind_proxy(&server);
     let mut failed_per_run = Vec::new();
-    for pass_count in 0.. {
+    for pass_count in 0..=usize::MAX {
         let recipient_names = [format!("ann{pass_count}"), format!("bob{pass_count}")];
         let token_name = format!("a{pass_count}");
         harness.register(&recipient_names[0], device("phone", &token_name)).await;

@@ -302,7 +302,7 @@ async fn claim_returns_despite_continuous_scheduling() {
     for caller in 0..16 {
         let (harness, stop_rx) = (harness.clone(), stop_rx.clone());
         load_tasks.spawn(async move {
-            for n in 0_u32.. {
+            for n in 0..=u32::MAX {
                 if *stop_rx.borrow() {
                     return;
                 }

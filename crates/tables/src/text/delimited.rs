@@ -11,7 +11,7 @@ use crate::item::{Item, LineProblem, Row, TableError};
 use crate::options::Options;
 
 /// The separators that are tried on the header. If several fit equally well, the last one wins.
-const SEPARATORS: [u8; 4] = [b'|', b'\t', b';', b','];
+const SEPARATORS: [u8; 4] = *b"|\t;,";
 const STRAY_QUOTE_MESSAGE: &str = "has unexpected characters after a closing quote";
 
 pub(super) struct DelimitedParser {

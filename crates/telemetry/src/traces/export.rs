@@ -115,7 +115,7 @@ impl TraceExporter {
     /// Queues a finished span for export, or drops it and reports the drop if the queue is full.
     pub fn push(&self, span: SpanData) {
         let try_reserve = |queued_count: usize| (queued_count < MAX_QUEUED_SPANS).then_some(queued_count + 1);
-        match self.queue_tracker.queued_count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, try_reserve) {
+        match self.queue_tracker.queued_count.try_update(Ordering::Relaxed, Ordering::Relaxed, try_reserve) {
             Ok(_) => self.processor.on_end(span),
             Err(_) => self.queue_tracker.emit(MonitoringEvent::SpanDropped),
         }

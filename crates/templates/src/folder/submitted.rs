@@ -71,7 +71,7 @@ pub(crate) fn referenced_shared_files(files: &FilesByPath, shared: &FilesByPath)
             let name = shared_path.rsplit('/').next().unwrap_or_default();
             let path = format!("{SHARED}/{shared_path}");
             if !files.contains_key(&path) && !referenced_files.contains_key(&path) && text.contains(name) {
-                texts_to_search.extend(Some(content.as_str()).filter(|_| !is_attachment(&path)));
+                texts_to_search.extend((!is_attachment(&path)).then_some(content.as_str()));
                 referenced_files.insert(path, content.clone());
             }
         }

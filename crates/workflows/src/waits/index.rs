@@ -42,7 +42,7 @@ pub(super) async fn find_open_runs(
     let ranges = match cancel_key.map(|key| position_of(List::triggers_with_cancel_key(owner, workflow, key))) {
         // In this order, because closing a batch moves its items from the first to the second.
         Some(position) => vec![position..=position, AFTER_BATCH..=AFTER_BATCH],
-        None => vec![0..=AFTER_BATCH],
+        None => std::iter::once(0..=AFTER_BATCH).collect(),
     };
     let mut keys = Vec::new();
     for range in ranges {

@@ -85,7 +85,7 @@ async fn once_the_event_is_stored_nothing_is_sent_even_without_a_retry() {
 
 #[tokio::test(start_paused = true)]
 async fn a_worker_that_is_under_way_leaves_no_message_uncancelled() {
-    for commit in 1.. {
+    for commit in 1..=u64::MAX {
         let harness = harness_with(&[mail("first"), batch(), mail("second")]).await;
         harness.trigger("k", &to(&["ann"])).await;
         let worker = async {

@@ -86,7 +86,7 @@ async fn the_last_of_a_sequence_stays_although_the_clock_stands_still_and_each_r
 #[tokio::test(start_paused = true)]
 async fn of_two_concurrent_triggers_exactly_one_stays() {
     for keys in [["a", "b"], ["b", "a"]] {
-        for call_number in 1.. {
+        for call_number in 1..=u64::MAX {
             let harness = Harness::new(&steps()).await;
             harness.start("old", &replacing()).await;
             let body = replacing();

@@ -182,7 +182,7 @@ async fn concurrent_requests_leave_the_same_runs_wherever_one_overtakes_the_othe
         ([Cancel(1), Cancel(3)], None),
     ] {
         for order in permutations(&pair) {
-            for call_number in 1.. {
+            for call_number in 1..=u64::MAX {
                 let person = format!("person{}-{call_number}", cases.len());
                 harness.request_all(&person, &[Trigger(1)]).await;
                 let first = Box::pin(async { harness.try_request(&person, order[0]).await.map(drop).unwrap() });

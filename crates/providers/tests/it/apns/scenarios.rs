@@ -107,7 +107,7 @@ async fn long_collapse_keys_fit_and_stay_distinct() {
         long_key.clone(),
         format!("{long_key}1"),
         format!("{long_key}2"),
-        format!("{}x", &"k".repeat(64)),
+        format!("{}x", "k".repeat(64)),
         "k".repeat(64),
     ];
     for (index, key) in collapse_keys.iter().enumerate() {

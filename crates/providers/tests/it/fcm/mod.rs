@@ -159,7 +159,7 @@ struct CountdownLease(AtomicU64);
 
 impl LeaseGate for CountdownLease {
     fn allows_call(&self) -> bool {
-        self.0.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |remaining| remaining.checked_sub(1)).is_ok()
+        self.0.try_update(Ordering::SeqCst, Ordering::SeqCst, |remaining| remaining.checked_sub(1)).is_ok()
     }
 }
 

@@ -182,7 +182,7 @@ impl Cluster {
         let world = &self.run.world;
         self.redis.server().is_down = true;
         let outage = if world.sim.chance(70) { OutageKind::Refusing } else { OutageKind::Hanging };
-        world.observations().history_outage = Some(outage).filter(|_| !self.plan.history_delay.is_zero());
+        world.observations().history_outage = (!self.plan.history_delay.is_zero()).then_some(outage);
         for node in (1..=self.plan.node_count).filter(|_| self.plan.restarts_nodes) {
             world.sim.schedule_crash(node, world.sim.poll_count(node) + 1);
         }
