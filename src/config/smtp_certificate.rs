@@ -29,7 +29,7 @@ impl SmtpIntegrationConfig {
             .ok_or(("certificate_file", "expected certificates in PEM format"))?;
         let key = PrivateKeyDer::from_pem_slice(key.expose_secret().as_bytes())
             .map_err(|_| ("key_file", "expected an unencrypted private key in PEM format"))?;
-        let server_config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let server_config = ServerConfig::builder_with_provider(Arc::new(belfry_core::tls::crypto_provider()))
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
         server_config

@@ -20,7 +20,7 @@ pub struct Api {
 
 impl Api {
     pub fn new(address: &str) -> Self {
-        rustls::crypto::ring::default_provider().install_default().ok();
+        belfry_core::tls::crypto_provider().install_default().ok();
         // No root certificates are needed for plain HTTP, and loading them is slow in a debug build.
         let builder = Client::builder().no_proxy().tls_certs_only([]);
         let client = builder.redirect(Policy::none()).timeout(Duration::from_secs(60)).build().unwrap();

@@ -4,6 +4,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 
+use belfry_core::tls::crypto_provider;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
@@ -19,11 +20,12 @@ pub struct MockProvider {
 impl MockProvider {
     /// Starts the mock, which runs until the test binary exits.
     pub fn start() -> Self {
-        rustls::crypto::ring::default_provider().install_default().ok();
+        crypto_provider().install_default().ok();
         let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
         let tls =
-            ServerConfig::builder().with_no_client_auth().with_single_cert(vec![identity.cert.der().clone()], key);
+            ServerConfig::builder_with_provider(Arc::new(crypto_provider())).with_safe_default_protocol_versions();
+        let tls = tls.unwrap().with_no_client_auth().with_single_cert(vec![identity.cert.der().clone()], key);
         let tls = Arc::new(tls.unwrap());
         let respond_tls = move |stream| respond(StreamOwned::new(ServerConnection::new(tls.clone()).unwrap(), stream));
         Self {

@@ -72,7 +72,7 @@ impl Platform {
 
 impl Node {
     fn start(args: &[&str], port: u16, env: &[(&str, &str)]) -> Self {
-        rustls::crypto::ring::default_provider().install_default().ok();
+        belfry_core::tls::crypto_provider().install_default().ok();
         let dir = tempfile::tempdir().unwrap();
         let process = ServerProcess::start(dir.path(), args, env);
         let env = env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();

@@ -116,7 +116,7 @@ impl LiveServer {
         for (name, text) in files {
             std::fs::write(dir.path().join(name), text).unwrap();
         }
-        drop(rustls::crypto::ring::default_provider().install_default());
+        drop(belfry_core::tls::crypto_provider().install_default());
         let store_config = "store.sqlite.path = \"{dir}/belfry.db\"\n".to_owned();
         Self { runtime, app: None, dir, store_config, client: reqwest::Client::new() }
     }

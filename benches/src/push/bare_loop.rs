@@ -23,6 +23,7 @@ pub(super) async fn measure_rate(count: usize) -> Result<f64> {
     let sink = ApnsSink::start(count).await?;
     let mut roots = RootCertStore::empty();
     roots.add(sink.certificate.der().clone())?;
+    #[expect(deprecated, reason = "the same cryptography as the server")]
     let mut config = ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)

@@ -127,6 +127,7 @@ fn tls_config(extra_roots: &[Vec<u8>]) -> Result<rustls::ClientConfig, Error> {
             return Err(Error::Usage("trust: expected certificates in PEM format".to_owned()));
         }
     }
+    #[expect(deprecated, reason = "the provider that replaces it builds aws-lc, a much larger C library")]
     let config = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let config = config.with_safe_default_protocol_versions().map_err(|error| Error::Usage(error.to_string()))?;
     Ok(config.with_root_certificates(roots).with_no_client_auth())

@@ -4,8 +4,7 @@
 
 use std::time::Duration;
 
-use argon2::Argon2;
-use argon2::password_hash::{PasswordHash, PasswordVerifier};
+use argon2::{Argon2, PasswordHash, PasswordVerifier as _};
 use belfry_core::crypto::vault::Document;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use argon2::Argon2;
-use argon2::password_hash::{PasswordHasher, SaltString};
+use argon2::{Argon2, PasswordHasher as _};
 use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
@@ -391,12 +390,7 @@ impl Admin {
     pub(super) async fn hash_password(&self, queue: HashQueue, password: String) -> Result<String> {
         let salt = self.random_bytes();
         self.run_hashing(queue, move || {
-            Some(
-                Argon2::default()
-                    .hash_password(password.as_bytes(), &SaltString::encode_b64(&salt).ok()?)
-                    .ok()?
-                    .to_string(),
-            )
+            Some(Argon2::default().hash_password_with_salt(password.as_bytes(), &salt).ok()?.to_string())
         })
         .await
     }

@@ -114,7 +114,7 @@ fn layout_table(
     // comfy-table would count colour codes as width, so give it plain text. Also give it only one line per row: the
     // last column, which may wrap, is appended afterwards.
     let mut grid = Table::new();
-    grid.load_preset(presets::NOTHING);
+    grid.load_style(presets::NOTHING);
     for row in rows() {
         grid.add_row(row.iter().take(last_index).map(|cell| strip_colours(cell).replace('\n', " ")));
     }

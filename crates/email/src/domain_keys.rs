@@ -5,10 +5,10 @@ use base64::engine::general_purpose::STANDARD;
 use belfry_core::brand::senders::includes_tenant;
 use belfry_core::message::mail;
 use belfry_provider_kit::kind::DomainKey;
+use getrandom::SysRng;
 use rsa::pkcs1::DecodeRsaPublicKey as _;
 use rsa::pkcs8::{EncodePrivateKey as _, EncodePublicKey as _, LineEnding};
-use rsa::rand_core::OsRng;
-use rsa::{RsaPrivateKey, RsaPublicKey};
+use rsa::{PrivateKey, PublicKey};
 use secrecy::ExposeSecret as _;
 
 use crate::dkim::{DkimPublicKey, DkimSigner};
@@ -36,7 +36,7 @@ pub fn validate_domain_key(key: &DomainKey) -> Result<(), String> {
 /// # Errors
 /// A sentence that says that it failed.
 pub fn generate_key() -> Result<String, String> {
-    let pem = RsaPrivateKey::new(&mut OsRng, 2048).ok().and_then(|key| key.to_pkcs8_pem(LineEnding::LF).ok());
+    let pem = PrivateKey::new(&mut SysRng, 2048).ok().and_then(|key| key.to_pkcs8_pem(LineEnding::LF).ok());
     pem.map(|pem| pem.to_string()).ok_or_else(|| "A DKIM key could not be generated.".to_owned())
 }
 
@@ -44,9 +44,7 @@ pub fn generate_key() -> Result<String, String> {
 #[must_use]
 pub fn dns_value(key: &DomainKey) -> Option<String> {
     let (algorithm, public_key) = match load_signer(key).ok()?.public_key() {
-        DkimPublicKey::Rsa(der) => {
-            ("rsa", RsaPublicKey::from_pkcs1_der(der).ok()?.to_public_key_der().ok()?.into_vec())
-        }
+        DkimPublicKey::Rsa(der) => ("rsa", PublicKey::from_pkcs1_der(der).ok()?.to_public_key_der().ok()?.into_vec()),
         DkimPublicKey::Ed25519(bytes) => ("ed25519", bytes.to_vec()),
     };
     Some(format!("v=DKIM1; k={algorithm}; p={}", STANDARD.encode(public_key)))

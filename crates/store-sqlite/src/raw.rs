@@ -3,7 +3,7 @@
 use belfry_core::crypto::identities::{ciphertext_in_profile, profile_prefix};
 use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
-use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::types::ValueRef;
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
@@ -11,8 +11,8 @@ use crate::read::ReadQueries;
 use crate::sql;
 
 /// Returns a snapshot's body as text, which older versions need, unless it is ciphertext.
-pub(super) fn snapshot_column(body: &[u8]) -> ToSqlOutput<'_> {
-    ToSqlOutput::Borrowed(if str::from_utf8(body).is_ok() { ValueRef::Text(body) } else { ValueRef::Blob(body) })
+pub(super) fn snapshot_column(body: &[u8]) -> ValueRef<'_> {
+    if str::from_utf8(body).is_ok() { ValueRef::Text(body) } else { ValueRef::Blob(body) }
 }
 
 impl ReadQueries<'_> {

@@ -59,11 +59,11 @@ impl FromSql for FingerprintColumn {
 }
 
 impl rusqlite::ToSql for FingerprintColumn {
-    fn to_sql(&self) -> rusqlite::Result<rusqlite::types::ToSqlOutput<'_>> {
-        Ok(match decode_hex(&self.0) {
-            Some(bytes) => bytes.into(),
-            None => self.0.as_str().into(),
-        })
+    fn to_sql(&self, parameter: rusqlite::types::Assign<'_>) -> rusqlite::Result<()> {
+        match decode_hex(&self.0) {
+            Some(bytes) => parameter.assign_transient_blob(bytes),
+            None => parameter.assign_transient_text(&self.0),
+        }
     }
 }
 
@@ -74,11 +74,11 @@ fn decode_hex(text: &str) -> Option<Vec<u8>> {
         b'a'..=b'f' => Some(byte - b'a' + 10),
         _ => None,
     };
-    let pairs = text.as_bytes().chunks_exact(2);
-    if text.is_empty() || !pairs.remainder().is_empty() {
+    let (pairs, remainder) = text.as_bytes().as_chunks();
+    if text.is_empty() || !remainder.is_empty() {
         return None;
     }
-    pairs.map(|pair| Some(digit_value(pair[0])? << 4 | digit_value(pair[1])?)).collect()
+    pairs.iter().map(|&[high, low]| Some(digit_value(high)? << 4 | digit_value(low)?)).collect()
 }
 
 /// Returns the index key for an address or recipient hash: its first eight bytes. Equal hashes have equal keys; the

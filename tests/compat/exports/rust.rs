@@ -1,7 +1,7 @@
 //! Lists the Rust SDK's exported items, with their fields, variants, traits and signatures.
 
 use quote::{ToTokens, quote};
-use syn::{Attribute, FnArg, ImplItem, Item, Signature, TraitItem, Type, UseTree, Visibility};
+use syn::{Attribute, FnArg, ImplItem, Item, ReceiverKind, Signature, TraitItem, Type, UseTree, Visibility};
 
 use crate::fixture::Names;
 use crate::program::{files_below, source_root};
@@ -82,7 +82,7 @@ fn describe(item: &Item) -> Option<(String, Vec<String>)> {
             });
             (
                 &self_type.path.segments.last()?.ident,
-                members.chain(item.trait_.iter().map(|(_, path, _)| implementation(path))).collect(),
+                members.chain(item.trait_.iter().map(|(path, _)| implementation(path))).collect(),
             )
         }
         _ => return None,
@@ -110,8 +110,13 @@ fn derived_traits(attributes: &[Attribute]) -> Vec<String> {
 /// Formats a signature without its parameter names, which callers do not depend on.
 fn signature(Signature { asyncness, ident, generics, inputs, output, .. }: &Signature) -> String {
     let types = inputs.iter().map(|input| match input {
-        FnArg::Receiver(receiver) => &receiver.ty,
-        FnArg::Typed(parameter) => &parameter.ty,
+        FnArg::Receiver(receiver) => match &receiver.kind {
+            ReceiverKind::Value => quote!(Self),
+            ReceiverKind::Reference(_, lifetime, mutability) => quote!(&#lifetime #mutability Self),
+            ReceiverKind::Typed(_, receiver_type) => receiver_type.to_token_stream(),
+            _ => receiver.to_token_stream(),
+        },
+        FnArg::Typed(parameter) => parameter.ty.to_token_stream(),
     });
     quote!(#asyncness fn #ident #generics(#(#types),*) #output).to_string()
 }

@@ -28,7 +28,7 @@ fn gzip_repeated(prefix: &str, (item, mebibytes): (&str, usize), suffix: &str) -
 fn slow_concurrent_bodies_of_tiny_values_stay_within_the_budget() {
     let dir = tempfile::tempdir().unwrap();
     let server = ServerProcess::start(dir.path(), &["--ephemeral", "--port", "0"], &[("BELFRY_BOOTSTRAP_KEY", KEY)]);
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(belfry_core::tls::crypto_provider().install_default());
     let (client, url) = (reqwest::blocking::Client::builder().no_proxy().timeout(None).build().unwrap(), server.url());
     let post = |path: &str, body: &[u8]| {
         let request = client.post(format!("{url}{path}")).bearer_auth(KEY).header("idempotency-key", "k");

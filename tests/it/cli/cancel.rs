@@ -33,7 +33,7 @@ fn future_send_time() -> String {
 /// Submits the given number of scheduled notifications in batches.
 fn schedule_notifications(server: &ServerProcess, api_key: &str, count: usize) {
     // Ignore the error: any other test in this binary installs the same crypto provider.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(belfry_core::tls::crypto_provider().install_default());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let send_at = future_send_time();

@@ -16,7 +16,7 @@ fn start(dir: &Path) -> ServerProcess {
 }
 
 fn call(dir: &Path, server: &ServerProcess, method: &str, path: &str, body: &Value) -> Value {
-    rustls::crypto::ring::default_provider().install_default().ok();
+    belfry_core::tls::crypto_provider().install_default().ok();
     let key = fs::read_to_string(dir.join(".belfry/api-key")).unwrap();
     let client = reqwest::blocking::Client::builder().no_proxy().build().unwrap();
     let request = client.request(method.parse().unwrap(), server.url() + path).bearer_auth(key.trim());

@@ -83,7 +83,8 @@ fn the_client_connects_over_tls_only_to_trusted_servers() {
     let region = TestRegion::start("");
     let certified_key = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let private_key = PrivateKeyDer::Pkcs8(certified_key.signing_key.serialize_der().into());
-    let config = rustls::ServerConfig::builder().with_no_client_auth();
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(belfry_core::tls::crypto_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let tls_acceptor = TlsAcceptor::from(Arc::new(
         config.with_single_cert(vec![certified_key.cert.der().clone()], private_key).unwrap(),
     ));

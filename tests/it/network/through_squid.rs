@@ -43,7 +43,7 @@ impl Node {
         write_config(receivers, sections);
         let env = [env, &[("BELFRY_BOOTSTRAP_KEY", KEY)]].concat();
         let process = ServerProcess::start(receivers.dir.path(), &["--config", "belfry.toml"], &env);
-        rustls::crypto::ring::default_provider().install_default().ok();
+        belfry_core::tls::crypto_provider().install_default().ok();
         Self { process, client: reqwest::blocking::Client::builder().no_proxy().build().unwrap() }
     }
 

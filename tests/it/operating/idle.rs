@@ -64,7 +64,7 @@ fn slow_an_idle_node_with_history_makes_few_store_calls() {
     let config = Config::load(&ConfigSources { file: Some(file), env: Default::default() }).unwrap();
     let options =
         StartOptions { port: Some(0), sandbox_program: Some(env!("CARGO_BIN_EXE_belfry")), ..StartOptions::default() };
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(belfry_core::tls::crypto_provider().install_default());
     let runtime = Runtime::new().unwrap();
     let node = runtime.block_on(app::start(config, options)).unwrap();
     wait_elapsed(Duration::from_secs(8));

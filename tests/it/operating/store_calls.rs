@@ -30,7 +30,7 @@ impl Node {
         std::fs::write(dir.path().join("key"), SIGNING_KEY).unwrap();
         let env = [("BELFRY_BOOTSTRAP_KEY".to_owned(), KEY.to_owned())].into();
         let config = Config::load(&ConfigSources { file: Some(file), env }).unwrap();
-        drop(rustls::crypto::ring::default_provider().install_default());
+        drop(belfry_core::tls::crypto_provider().install_default());
         let clock = Arc::new(VirtualClock::default());
         let options = app::StartOptions { ephemeral: true, port: Some(0), ..app::StartOptions::default() };
         let node = Self { app: app::start_with_clock(config, options, clock.clone()).await.unwrap(), clock };

@@ -206,7 +206,7 @@ fn send_with_environment(env: &[(&str, &str)]) -> String {
     let base_env =
         [("BELFRY_BOOTSTRAP_KEY", KEY), ("BELFRY__HTTP__LISTEN", "127.0.0.1:0"), ("BELFRY__LOG__LEVEL", "debug")];
     let server = ServerProcess::start(dir.path(), &[], &[&base_env[..], env].concat());
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(belfry_core::tls::crypto_provider().install_default());
     let request = reqwest::Client::new().post(format!("{}/v1/notifications", server.url())).bearer_auth(KEY);
     let request = request.header("idempotency-key", "1").json(&email_request("receipt", "ada@example.com"));
     assert_eq!(Runtime::new().unwrap().block_on(async { request.send().await.unwrap().status() }), 202);

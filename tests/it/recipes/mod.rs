@@ -68,7 +68,7 @@ impl Deployment {
     }
 
     fn new(recipe: &str, redis_options: RedisOptions, [redis_variable, postgres_variable]: [&str; 2]) -> Self {
-        rustls::crypto::ring::default_provider().install_default().ok();
+        belfry_core::tls::crypto_provider().install_default().ok();
         let runtime = Runtime::new().unwrap();
         let mut deployment = Self {
             variables: recipe_variables(recipe),

@@ -34,7 +34,7 @@ impl Node {
     }
 
     fn start_in(dir: TempDir, cpu_limit: &str) -> Self {
-        drop(rustls::crypto::ring::default_provider().install_default());
+        drop(belfry_core::tls::crypto_provider().install_default());
         let env = [
             ("BELFRY_BOOTSTRAP_KEY", OPERATOR_KEY),
             ("BELFRY__LOG__LEVEL", "error"),

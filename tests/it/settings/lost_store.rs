@@ -27,7 +27,7 @@ struct Node {
 
 impl Node {
     fn start(redis: &RedisServer) -> Self {
-        rustls::crypto::ring::default_provider().install_default().ok();
+        belfry_core::tls::crypto_provider().install_default().ok();
         let (_, recipe) = include_str!("../../../docs/deploy.md").split_once("<!-- recipe: paas -->").unwrap();
         let lines = recipe.split("```").nth(1).unwrap().lines().map(str::trim);
         let variables = lines.filter(|line| line.starts_with("BELFRY")).filter_map(|line| line.split_once('='));

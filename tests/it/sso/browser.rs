@@ -34,7 +34,7 @@ pub fn location(response: &Response) -> Option<Url> {
 
 impl Browser {
     pub fn new() -> Self {
-        drop(rustls::crypto::ring::default_provider().install_default());
+        drop(belfry_core::tls::crypto_provider().install_default());
         let client = Client::builder()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())

@@ -288,7 +288,7 @@ impl TestApp {
 
     pub async fn with_options(options: TestAppOptions) -> Self {
         // Other tests in this binary install the same crypto provider, so an error here is harmless.
-        drop(rustls::crypto::ring::default_provider().install_default());
+        drop(belfry_core::tls::crypto_provider().install_default());
         let clock = Arc::new(if options.frozen_clock { ShiftedClock::frozen() } else { ShiftedClock::default() });
         let store = SqliteStore::in_memory(clock.clone());
         let telemetry = Arc::new(RecordingTelemetry::default());

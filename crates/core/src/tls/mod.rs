@@ -8,8 +8,7 @@ use std::sync::Arc;
 use belfry_domain::UnixMs;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WantsClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::ring::default_provider;
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -22,6 +21,13 @@ use x509_cert::{Certificate, Version};
 
 use self::problem::ChainProblem;
 pub use self::problem::{CertificateProblem, describe_client_rejection, describe_tls_error, find_tls_error};
+
+/// Returns the cryptography of every TLS connection, which has no post-quantum key exchange.
+#[must_use]
+#[expect(deprecated, reason = "the provider that replaces it builds aws-lc, a second and much larger C library")]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
 
 /// Loads the system's root certificates, skipping unreadable ones. With no roots at all, every handshake fails with an
 /// error that says so.
@@ -44,7 +50,7 @@ pub fn client_config_builder(roots: RootCertStore) -> Result<ConfigBuilder<Clien
 #[must_use]
 pub fn validity_period(chain: &str) -> Option<RangeInclusive<UnixMs>> {
     let certificate = CertificateDer::from_pem_slice(chain.as_bytes()).ok()?;
-    let validity = Certificate::from_der(&certificate).ok()?.tbs_certificate.validity;
+    let validity = *Certificate::from_der(&certificate).ok()?.tbs_certificate().validity();
     let to_unix_ms = |time: Time| i64::try_from(time.to_unix_duration().as_millis()).ok().map(UnixMs);
     Some(to_unix_ms(validity.not_before)?..=to_unix_ms(validity.not_after)?)
 }
@@ -69,7 +75,7 @@ impl ServerVerifier {
     /// # Errors
     /// If ring does not support the default TLS versions.
     pub fn into_config_builder(self) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, Error> {
-        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
+        let builder = ClientConfig::builder_with_provider(Arc::new(crypto_provider()));
         Ok(builder.with_safe_default_protocol_versions()?.dangerous().with_custom_certificate_verifier(Arc::new(self)))
     }
 }
@@ -133,7 +139,7 @@ impl ServerCertVerifier for ServerVerifier {
 }
 
 fn signature_algorithms() -> WebPkiSupportedAlgorithms {
-    default_provider().signature_verification_algorithms
+    crypto_provider().signature_verification_algorithms
 }
 
 /// Whether the certificate has the subject and public key of a root without name constraints. Its signature need not
@@ -146,16 +152,16 @@ fn is_root(certificate: &CertificateDer<'_>, roots: &RootCertStore) -> bool {
 
 fn is_self_issued(certificate: &CertificateDer<'_>) -> bool {
     Certificate::from_der(certificate)
-        .is_ok_and(|parsed| parsed.tbs_certificate.issuer == parsed.tbs_certificate.subject)
+        .is_ok_and(|parsed| parsed.tbs_certificate().issuer() == parsed.tbs_certificate().subject())
 }
 
 fn is_version_1(certificate: &CertificateDer<'_>) -> bool {
-    Certificate::from_der(certificate).is_ok_and(|parsed| parsed.tbs_certificate.version == Version::V1)
+    Certificate::from_der(certificate).is_ok_and(|parsed| parsed.tbs_certificate().version() == Version::V1)
 }
 
 fn check_validity_period(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), CertificateError> {
     let certificate = Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?;
-    let validity = certificate.tbs_certificate.validity;
+    let validity = certificate.tbs_certificate().validity();
     if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
         return Err(CertificateError::NotValidYet);
     }

@@ -147,7 +147,7 @@ impl SnsVerifier {
         }
         let pem = self.get(origin, path).await?;
         let certificate = Certificate::from_pem(pem.trim_ascii()).map_err(|_| MailReceiptError::ProviderUnavailable)?;
-        let key_bytes = certificate.tbs_certificate.subject_public_key_info.subject_public_key.raw_bytes().to_vec();
+        let key_bytes = certificate.tbs_certificate().subject_public_key_info().subject_public_key.raw_bytes().to_vec();
         let mut keys = keys();
         if keys.len() == MAX_CACHED_CERTIFICATES {
             keys.pop_front();

@@ -26,13 +26,13 @@ pub(super) struct ApnsCertificate {
 impl ApnsCertificate {
     /// Parses a DER certificate. Returns `None` if the bytes are not a certificate.
     pub fn from_der(der: &[u8]) -> Option<Self> {
-        let certificate = Certificate::from_der(der).ok()?.tbs_certificate;
-        let attributes = certificate.subject.0.iter().flat_map(|name| name.0.iter());
-        let user_ids = attributes.filter(|attribute| attribute.oid == USER_ID_OID);
+        let certificate = Certificate::from_der(der).ok()?;
+        let certificate = certificate.tbs_certificate();
+        let user_ids = certificate.subject().iter().filter(|attribute| attribute.oid == USER_ID_OID);
         let mut topics: Vec<String> =
             user_ids.filter_map(|attribute| parse_bundle_id(attribute.value.value())).collect();
-        topics.extend(certificate.extensions.as_deref().and_then(find_topics).unwrap_or_default());
-        Some(Self { expires_at: to_expiry(certificate.validity.not_after), topics })
+        topics.extend(certificate.extensions().and_then(|extensions| find_topics(extensions)).unwrap_or_default());
+        Some(Self { expires_at: to_expiry(certificate.validity().not_after), topics })
     }
 
     /// Returns the app the certificate was issued for, if the certificate does not cover `topic`.

@@ -36,7 +36,7 @@ impl TlsClient {
     /// # Errors
     /// The CA certificates cannot be used; the error says why.
     pub fn new(topology: &Topology, trust: &TlsTrust) -> Result<Self, String> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(belfry_core::tls::crypto_provider());
         let roots_verifier = |roots: RootCertStore| {
             if roots.is_empty() {
                 return Err("no trusted root certificates are available to verify the server's certificate");

@@ -48,7 +48,7 @@ impl SimTls {
     pub fn server_config(&self, require_client_cert: bool) -> Arc<rustls::ServerConfig> {
         let (certificate, key) = self.issue_certificate(&["127.0.0.1", "localhost", "provider.test"]);
         let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(belfry_core::tls::crypto_provider());
         let builder = rustls::ServerConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
             .unwrap();

@@ -194,7 +194,7 @@ impl StubTls {
         let ca_file = folder.path().join("ca.pem");
         std::fs::write(&ca_file, certified_key.cert.pem()).unwrap();
         let key = rustls::pki_types::PrivateKeyDer::try_from(certified_key.signing_key.serialize_der()).unwrap();
-        let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let config = rustls::ServerConfig::builder_with_provider(Arc::new(belfry_core::tls::crypto_provider()))
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()

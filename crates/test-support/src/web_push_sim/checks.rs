@@ -6,7 +6,7 @@ use http::HeaderMap;
 use http::request::Parts;
 use p256::PublicKey;
 use p256::ecdh::diffie_hellman;
-use p256::elliptic_curve::sec1::ToEncodedPoint as _;
+use p256::elliptic_curve::sec1::ToSec1Point as _;
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
 use ring::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
@@ -162,7 +162,7 @@ fn decrypt(body: &[u8], browser: &Browser) -> Option<String> {
     }
     let sender_key = PublicKey::from_sec1_bytes(sender_key_bytes).ok().filter(|_| sender_key_bytes.len() == 65)?;
     let shared_secret = diffie_hellman(browser.secret_key.to_nonzero_scalar(), sender_key.as_affine());
-    let browser_key = browser.secret_key.public_key().to_encoded_point(false);
+    let browser_key = browser.secret_key.public_key().to_sec1_point(false);
     let prk = Salt::new(HKDF_SHA256, &browser.auth_secret).extract(shared_secret.raw_secret_bytes());
     let input_key_material: [u8; 32] =
         hkdf_expand(&prk, &[b"WebPush: info\0", browser_key.as_bytes(), sender_key_bytes]);

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http::request::Parts;
 use p256::SecretKey;
-use p256::elliptic_curve::sec1::ToEncodedPoint as _;
+use p256::elliptic_curve::sec1::ToSec1Point as _;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -193,7 +193,7 @@ impl PushService {
         rng.fill(&mut auth_secret).unwrap();
         rng.fill(&mut subscription_id).unwrap();
         let secret_key = SecretKey::from_slice(&secret_key).unwrap();
-        let public_key = secret_key.public_key().to_encoded_point(false);
+        let public_key = secret_key.public_key().to_sec1_point(false);
         let path = format!("/wpush/{}", URL_SAFE_NO_PAD.encode(subscription_id));
         let subscription = json!({
             "endpoint": format!("{}{path}", self.service.origin),

@@ -139,7 +139,7 @@ fn messages(count: u32, classes: &[&'static str]) -> Vec<Message> {
 
 /// Returns the distinct behaviours of the real adapters, each with the kinds and faults that show it.
 fn behaviours() -> Vec<((Traits, Outcome), Vec<String>)> {
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(belfry_core::tls::crypto_provider().install_default());
     let results = tokio::runtime::Runtime::new().unwrap().block_on(async {
         let credentials = Credentials::create().await;
         let mut results = Vec::new();
