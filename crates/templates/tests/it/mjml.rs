@@ -37,6 +37,18 @@ fn values_in_mjml_are_html_escaped() {
 }
 
 #[test]
+fn mjml_may_nest_elements_100_levels_deep() {
+    let (open, close) = ("<div>".repeat(95), "</div>".repeat(95));
+    let mjml = format!(
+        "<mjml><mj-body><mj-section><mj-column><mj-text>{open}deep{close}</mj-text></mj-column></mj-section></mj-body></mjml>"
+    );
+    let files = [("t/meta.toml", META), ("t/subject.txt", "s"), ("t/html.mjml", &mjml)];
+    let catalog = TemplateCatalog::load(template_dir(&files).path()).unwrap_or_else(|problems| panic!("{problems:?}"));
+    let html = render_email(&catalog, &template_inputs(&catalog, "t", None, "{}")).html.unwrap();
+    assert!(html.contains(&format!("{open}deep{close}")), "{html}");
+}
+
+#[test]
 fn a_text_part_is_generated_from_mjml() {
     let catalog = mjml_template();
     let email = render_email(&catalog, &template_inputs(&catalog, "t", None, SAMPLE_JSON));
