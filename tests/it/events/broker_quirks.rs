@@ -189,6 +189,7 @@ fn slow_headers_that_the_nats_client_cannot_parse_block_nothing() {
 fn slow_properties_that_the_amqp_client_cannot_parse_block_nothing() {
     const PUBLISH_SCRIPT: &str = r"
 import functools, pika, sys, time
+pika.data._MAX_FIELD_NESTING_DEPTH = 1000  # Other clients send any depth.
 channel = pika.BlockingConnection(pika.URLParameters(sys.argv[1])).channel()
 channel.confirm_delivery()
 headers = {b'\xff': 1, 'deep': functools.reduce(lambda inner, _: {'a': inner}, range(200), {}), 'none': None,
