@@ -214,7 +214,8 @@ fn parse_toml(layer: &mut Layer, text: &str, problems: &mut Vec<ConfigProblem>) 
         Err(error) => {
             // Avoid the error's `Display` output: it quotes the line, which may contain a secret.
             let line = error.span().map_or(0, |span| text[..span.start.min(text.len())].matches('\n').count() + 1);
-            let message = format!("line {line} is not valid TOML: {}", error.message().trim().replace('\n', ", "));
+            let message =
+                format!("line {line} is not valid TOML: {}", belfry_templates::toml_error::describe(&error, text));
             problems.push(ConfigProblem {
                 key: String::new(),
                 origin: layer.origin.clone(),

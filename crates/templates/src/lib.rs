@@ -52,6 +52,7 @@ mod template;
 pub mod text;
 mod text_filters;
 mod thread_pool;
+pub mod toml_error;
 pub mod tracking;
 mod unused_data;
 pub mod value;

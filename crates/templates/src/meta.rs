@@ -53,7 +53,8 @@ impl TemplateMeta {
             Err(error) => {
                 let (line, column) = error.span().map_or((0, 0), |span| position_at(text, span.start));
                 let (template, file) = (template.to_owned(), META.to_owned());
-                return Err(vec![TemplateError { template, file, line, column, message: error.message().to_owned() }]);
+                let message = crate::toml_error::describe(&error, text);
+                return Err(vec![TemplateError { template, file, line, column, message }]);
             }
         };
         parser.reject_unknown_keys();

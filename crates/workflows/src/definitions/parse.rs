@@ -7,6 +7,7 @@ use belfry_domain::workflow::{Definition, DefinitionError, FlatStep, SendStep, W
 use belfry_request::fields::FieldProblem;
 use belfry_templates::conditions::check_expressions;
 use belfry_templates::json::child_pointer;
+use belfry_templates::toml_error;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_path_to_error::Segment;
@@ -21,7 +22,7 @@ pub const MAX_DEFINITION_BYTES: usize = 64 * 1024;
 pub fn toml_to_json(text: &str) -> Result<Value, String> {
     text.parse::<toml::Table>().map(|table| toml_value_to_json(toml::Value::Table(table))).map_err(|error| {
         let preceding_text = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        format!("line {}: {}", preceding_text.matches('\n').count() + 1, error.message().trim().replace('\n', ": "))
+        format!("line {}: {}", preceding_text.matches('\n').count() + 1, toml_error::describe(&error, text))
     })
 }
 
