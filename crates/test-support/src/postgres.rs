@@ -12,6 +12,7 @@ use std::time::Duration;
 use tempfile::{NamedTempFile, TempDir};
 
 use crate::ports::free_ports;
+use crate::programs::shared_build_file;
 use crate::wait::wait_until;
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -66,12 +67,12 @@ fn run_to_success(command: &mut Command) {
     assert!(output.status.success(), "{command:?} failed: {output:?}");
 }
 
-/// Creates the folder `data` for a new server. The first such folder is cached as an archive beside the test binaries,
+/// Creates the folder `data` for a new server. The first such folder is cached as an archive in the build folder,
 /// because `initdb` costs five times as much as unpacking it.
 fn create_data_folder(parent: &Path) {
     let initdb = postgres_program_path("initdb");
     let version = initdb.ancestors().nth(2).and_then(Path::file_name).unwrap().to_string_lossy();
-    let archive = std::env::current_exe().unwrap().with_file_name(format!("postgres-{version}-data.tar"));
+    let archive = shared_build_file(&format!("postgres-{version}-data.tar"));
     if archive.exists() {
         return run_to_success(Command::new("tar").arg("-xpf").arg(&archive).current_dir(parent));
     }

@@ -1,6 +1,14 @@
 //! Runs Python and Node.js with the packages that `scripts/prepare` installed.
 
+use std::path::PathBuf;
 use std::process::Command;
+
+/// Returns the path of a file that all test binaries share. Each binary has a folder of its own below Cargo's `build`.
+pub(crate) fn shared_build_file(name: &str) -> PathBuf {
+    let test_binary = std::env::current_exe().unwrap();
+    let build_folder = test_binary.ancestors().find(|folder| folder.ends_with("build"));
+    build_folder.unwrap_or(&test_binary).with_file_name(name)
+}
 
 /// Builds a command that runs `code` in Python.
 pub fn python(code: &str) -> Command {

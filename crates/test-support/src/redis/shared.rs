@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use super::cluster::Cluster;
 use super::server::{RedisOptions, RedisServer};
 use super::valkey::valkey_options;
+use crate::programs::shared_build_file;
 
 /// Returns the URL of the shared single server.
 pub fn shared() -> String {
@@ -41,12 +42,12 @@ fn start_single(options: RedisOptions) -> (String, Vec<RedisServer>) {
     (server.url(), vec![server])
 }
 
-/// Reads the URL from a file beside the test binaries, or calls `start` with the runner's process id and writes it.
+/// Reads the URL from a file in the build folder, or calls `start` with the runner's process id and writes it.
 fn shared_url(kind: &str, start: impl FnOnce(u32) -> (String, Vec<RedisServer>)) -> String {
     /// Never dropped, because that would delete the servers' folders.
     static STARTED: Mutex<Vec<RedisServer>> = Mutex::new(Vec::new());
     let runner = Process::test_runner();
-    let path = std::env::current_exe().unwrap().with_file_name(format!("shared-{kind}-{}.url", runner.unique_name()));
+    let path = shared_build_file(&format!("shared-{kind}-{}.url", runner.unique_name()));
     let mut file = File::options().read(true).append(true).create(true).open(path).unwrap();
     file.lock().unwrap();
     let mut url = String::new();
