@@ -88,7 +88,8 @@ impl<R: AsyncBufRead + Send + Unpin> BrotliMember<R> {
                 remaining_bytes = MAX_WINDOW_BYTES;
             }
         }
-        Ok(Some(Self { decoder: BrotliDecoder::new(io::Cursor::new(header).chain(input)), remaining_bytes }))
+        let decoder = BrotliDecoder::with_large_window(io::Cursor::new(header).chain(input));
+        Ok(Some(Self { decoder, remaining_bytes }))
     }
 }
 
