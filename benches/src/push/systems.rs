@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use rcgen::KeyPair;
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::{Value, json};
 
 use super::apns_sink::{APP, ApnsSink, device_token, person_name};
@@ -35,7 +35,7 @@ pub(super) async fn run_belfry(plan: &BenchPlan, count: usize) -> Result<Campaig
          topic = '{APP}'\nteam_id = 'DEF123GHIJ'\nkey_id = 'ABC123DEFG'\nkey_file = 'key.p8'\nca_file = 'ca.pem'\n",
         sink.port
     );
-    let key = KeyPair::generate()?.serialize_pem();
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?.serialize_pem();
     let certificate = sink.certificate.pem();
     let files = [("key.p8".to_owned(), &*key), ("ca.pem".to_owned(), &*certificate)];
     let mut node = Installation::start(&plan.program, StoreKind::Redis, &config, &files).await?;
@@ -79,7 +79,7 @@ pub(super) async fn run_bullmq(tuning: Tuning, count: usize) -> Result<CampaignR
         vec![ChildServer::start("bullmq-api", node_command("push-api.js").arg(redis.port().to_string())).await?];
     let settings = json!({
         "redisPort": redis.port(), "concurrency": tuning.concurrency, "apnsPort": sink.port, "topic": APP,
-        "ca": sink.certificate.pem(), "key": KeyPair::generate()?.serialize_pem(),
+        "ca": sink.certificate.pem(), "key": KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?.serialize_pem(),
     });
     for _ in 0..tuning.workers {
         servers

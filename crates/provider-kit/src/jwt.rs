@@ -48,7 +48,9 @@ mod tests {
 
     #[test]
     fn es256_token_encodes_its_json_unchanged_and_verifies() {
-        let (key, _) = parse_p256_key(&rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
+        let (key, _) =
+            parse_p256_key(&rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem())
+                .unwrap();
         let token = sign(SigningKey::Es256(&key), r#"{"alg":"ES256"}"#, "{}").unwrap();
         let (signing_input, signature) = token.rsplit_once('.').unwrap();
         assert_eq!(signing_input, "eyJhbGciOiJFUzI1NiJ9.e30");

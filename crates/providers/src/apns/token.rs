@@ -224,7 +224,7 @@ mod tests {
     }
 
     fn generate_key() -> (SignerId, String) {
-        let pem = rcgen::KeyPair::generate().unwrap().serialize_pem();
+        let pem = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem();
         let id = SignerId {
             team_id: "TEAM000001".into(),
             key_id: "KEY0000001".into(),
