@@ -11,7 +11,7 @@ use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper::body::Frame;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::PrivateKeyDer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -55,12 +55,16 @@ pub fn tls_acceptor(alpn: &[&str]) -> (TlsAcceptor, String) {
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     // The CA needs a distinct name: OpenSSL treats a certificate with the same name as its issuer as self-signed.
     params.distinguished_name.push(DnType::CommonName, "Simulator test CA");
+    // Python checks certificates strictly: a CA must state its key's usage, and a leaf must identify its issuer's key.
+    params.key_usages.push(KeyUsagePurpose::KeyCertSign);
     let key = KeyPair::generate().unwrap();
     let ca_pem = params.self_signed(&key).unwrap().pem();
     let issuer = Issuer::new(params, key);
     let key = KeyPair::generate().unwrap();
     let names = ["127.0.0.1".to_owned(), "localhost".to_owned()];
-    let leaf = CertificateParams::new(names).unwrap().signed_by(&key, &issuer).unwrap();
+    let mut params = CertificateParams::new(names).unwrap();
+    params.use_authority_key_identifier_extension = true;
+    let leaf = params.signed_by(&key, &issuer).unwrap();
     let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
     let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(belfry_core::tls::crypto_provider()))
         .with_safe_default_protocol_versions()
