@@ -24,7 +24,8 @@ fn start_with_mock_sns() -> (ReceiptFixture, HttpStub) {
 fn validate_with_amazon(signed_requests: &SignedRequests) -> Vec<bool> {
     let script = "const [pem, bodies] = process.argv.slice(1).map(JSON.parse);\n\
         require('https').get = (_, then) => {\n\
-          then(Object.assign(require('stream').Readable.from([Buffer.from(pem)]), {statusCode: 200})); return {on() {}} };\n\
+          then(Object.assign(require('stream').Readable.from([Buffer.from(pem)]), {statusCode: 200}));\n\
+          return {on() {}, setTimeout() {}} };\n\
         const validator = new (require('sns-validator'))();\n\
         Promise.all(bodies.map(body => new Promise(tell => validator.validate(body, error => tell(!error)))))\n\
           .then(all => console.log(JSON.stringify(all)))";
