@@ -3,6 +3,9 @@
 //!
 //! Each shard of the live store holds a checkpoint, which goes back in time with the shard's other data. When a shard's
 //! era differs from its checkpoint's, every step since that checkpoint is checked. Any number of nodes may do so.
+//!
+//! A new store has no checkpoint, like one that has lost everything, so its first steps are checked too. An empty list of
+//! steps does not tell them apart, because a worker may have yet to record one.
 
 mod erasures;
 pub(crate) mod lost_records;
@@ -166,7 +169,6 @@ impl Recovery {
         match shards.oldest_checkpoint() {
             Some(at) if shards.are_intact() && shards.read_at.since(at) < CHECKPOINT_INTERVAL => return Ok(()),
             Some(_) if shards.are_intact() => {}
-            None if list_keys(&self.records, List::runs_by_last_send(), None, 1).await?.items.is_empty() => {}
             _ if verdict::Hold::read(&*self.holds, &self.records)
                 .await?
                 .is_some_and(|hold| hold.stops_all_older_work) =>

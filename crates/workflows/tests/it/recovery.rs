@@ -275,6 +275,19 @@ async fn a_loss_during_the_last_pass_repeats_both_passes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_step_of_a_store_is_replaced_if_it_is_recorded_after_the_loss() {
+    let stalled = Harness::recoverable().await;
+    let restored = stalled.lose_store_after(Duration::ZERO).await;
+    let _workers = restored.start_workers();
+    run_workers_for(Duration::from_secs(10)).await;
+    // This notification goes to the lost store, as that of a worker which stalled before it recorded its step.
+    stalled.start("k", &to(&["ann"])).await;
+    assert_eq!((stalled.accepted_ids().len(), restored.accepted_ids().len()), (1, 0));
+    run_workers_for(2 * MINUTE).await;
+    assert_eq!(restored.accepted_ids(), stalled.accepted_ids());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_replacement_after_a_second_batch_has_its_items_and_attachments() {
     let batch = |name: &str| json!({"name": name, "batch": {"window": "1m"}});
     let harness = Harness::recoverable().await;
