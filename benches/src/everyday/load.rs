@@ -15,9 +15,11 @@ pub(super) const REQUESTS_PER_SECOND: u8 = 10;
 /// How long a request may be behind its time. The costs per request assume that the rate was kept.
 const MAX_LAG: Duration = Duration::from_secs(1);
 
-/// The length of a phase, in seconds.
+/// The length of each period, in seconds.
 #[derive(Clone, Copy)]
 pub(super) struct Timing {
+    /// Outlasts the check for lost workflow steps that a new installation makes once, and which is no everyday cost.
+    first_check: u8,
     /// Lets the work of starting end, and the mover reach its steady state.
     warm_up: u8,
     measured: u8,
@@ -25,7 +27,15 @@ pub(super) struct Timing {
 
 impl Timing {
     pub(super) const fn of(plan: &BenchPlan) -> Self {
-        if plan.is_quick { Self { warm_up: 3, measured: 5 } } else { Self { warm_up: 10, measured: 20 } }
+        if plan.is_quick {
+            Self { first_check: 0, warm_up: 3, measured: 5 }
+        } else {
+            Self { first_check: 90, warm_up: 10, measured: 20 }
+        }
+    }
+
+    pub(super) async fn wait_for_first_check(self) {
+        tokio::time::sleep(Duration::from_secs(self.first_check.into())).await;
     }
 
     /// The requests of one phase. They outlast the measurement, which includes reading the counts.

@@ -132,6 +132,7 @@ async fn run_belfry(program: &Program, timing: Timing) -> Result<Round> {
     // The triggers' numbers, and so their recipients, follow those of the emails.
     Workload::Trigger.set_up(&installation, 2 * count).await?;
     installation.wait_until_copied().await?;
+    timing.wait_for_first_check().await;
     let redis = installation.store.redis.as_ref().context("the store is not Redis")?;
     let system = Processes { servers: &installation.nodes, redis, postgres: Some(&postgres) };
     let mut round = vec![timing.measure(system).await?];
