@@ -171,6 +171,7 @@ impl WorkflowCluster {
         });
         cluster.save_definitions(1);
         cluster.store_recipients_and_topics();
+        cluster.write_first_checkpoint(&run);
         cluster.start_callers();
         run.workflows = Some(cluster.clone());
         (run, cluster)
@@ -196,6 +197,16 @@ impl WorkflowCluster {
             expect_ready(self.store.update_subscribers(&owner(), topic, &changes));
         }
         expect_ready(self.store.set_topic_muted(&owner(), MUTED_SUBSCRIBER, "watchers", true));
+    }
+
+    /// Gives the live store the checkpoint of an installation that has been running, unless the plan has a new one.
+    fn write_first_checkpoint(&self, run: &SimRun) {
+        let is_established = self.plan.two_stores.as_ref().is_some_and(|plan| !plan.is_new_installation);
+        let Some(stores) = self.faults.two_stores.clone().filter(|_| is_established) else { return };
+        let live_store = LiveStore { detector: stores.clone(), retention: self.store.clone() };
+        let services =
+            new_service(run.node_accept_path(WORLD), self.store.clone(), stores, &self.store, Some(live_store));
+        expect_ready(services.main.recovery.as_ref().unwrap().recover_after_restore());
     }
 
     /// Starts a node's service and worker, as the server does.

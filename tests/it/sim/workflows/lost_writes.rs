@@ -23,8 +23,12 @@ pub fn random_plan(seed: u64, bug: Option<Bug>) -> WorkflowPlan {
         let start = Duration::from_millis(rng.below(12_000));
         start..start + Duration::from_millis(1_000 + rng.below(8_000))
     };
-    let two_stores =
-        TwoStorePlan { lost_accepts: random_period(), record_outage: random_period(), ..TwoStorePlan::default() };
+    let two_stores = TwoStorePlan {
+        lost_accepts: random_period(),
+        record_outage: random_period(),
+        is_new_installation: rng.chance(25),
+        ..TwoStorePlan::default()
+    };
     WorkflowPlan { two_stores: Some(two_stores), ..WorkflowPlan::random(seed, bug) }
 }
 

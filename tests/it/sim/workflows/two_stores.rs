@@ -37,6 +37,8 @@ pub struct TwoStorePlan {
     pub postgres_urls: Vec<String>,
     /// Whether nodes keep facts and check the mark. The scenario then calls [`TwoStores::fail_over`].
     pub has_standby: bool,
+    /// Whether the live store starts without a checkpoint, so that recovery checks the first steps whatever happens.
+    pub is_new_installation: bool,
 }
 
 #[derive(Default)]
