@@ -17,6 +17,7 @@ use belfry_core::policy::{OUTBOX_PROVIDER, Policy, PolicySource};
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _, KeyPermission};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{ClaimRequest, DeliveryStore, SettleRequest, WriteResult};
+use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::suppressions::SuppressionStore;
@@ -82,6 +83,8 @@ pub struct TestAppOptions {
     pub suppressions: Option<Arc<dyn SuppressionStore>>,
     /// Replaces the preference store.
     pub preferences: Option<Arc<dyn PreferenceStore>>,
+    /// Wraps the store of digest slots.
+    pub digests: fn(Arc<SqliteStore>) -> Arc<dyn DigestStore>,
     /// Replaces the delivery store.
     pub deliveries: Option<Arc<dyn DeliveryStore>>,
     /// Replaces the document store, except that of the dashboard.
@@ -107,6 +110,7 @@ impl Default for TestAppOptions {
             deliveries: None,
             documents: None,
             preferences: None,
+            digests: |store| store,
             suppressions: None,
             // The store deadline is long because the test machine may be busy. Tests of that deadline override it.
             limits: ApiLimits { store_deadline: TEST_TIMEOUT, ..ApiLimits::default() },
@@ -147,7 +151,7 @@ fn service_deps(
         recipients: store.clone(),
         suppressions: options.suppressions.clone().unwrap_or_else(|| store.clone()),
         preferences: options.preferences.clone().unwrap_or_else(|| store.clone()),
-        digests: store.clone(),
+        digests: (options.digests)(store.clone()),
         clock: clock.clone(),
         rng: Arc::new(SystemRng),
         telemetry: telemetry.clone(),

@@ -236,8 +236,12 @@ impl DigestService {
         items.retain(|item| item.delivery().merging_into().is_none_or(|digest_id| digest_id == id));
         let max_items = policy.admission_rules(&class.name).digest.map_or(usize::MAX, |rules| rules.max_items.into());
         items.truncate(max_items.min(count_items_within_size_limit(&items)));
-        let items = self.mark_items_as_merging(items, id, class).await?;
         let mut item_count = items.len();
+        let items = self.mark_items_as_merging(items, id, class).await?;
+        // An item has changed since the scan, for example by a claim. Building the digest without it would split it.
+        if items.len() < item_count {
+            return Ok(None);
+        }
         while item_count > 0 {
             // If the items do not fit in one message, retry with half of them; the rest go into later parts.
             let template = items[item_count - 1].record.notification.template.as_ref();
