@@ -22,15 +22,17 @@ pub(super) struct Timing {
     first_check: u8,
     /// Lets the work of starting end, and the mover reach its steady state.
     warm_up: u8,
-    measured: u8,
+    /// Some of an idle node's work, such as purging, runs once a minute. A shorter period would miss it or overrate it.
+    idle: u8,
+    loaded: u8,
 }
 
 impl Timing {
     pub(super) const fn of(plan: &BenchPlan) -> Self {
         if plan.is_quick {
-            Self { first_check: 0, warm_up: 3, measured: 5 }
+            Self { first_check: 0, warm_up: 3, idle: 5, loaded: 5 }
         } else {
-            Self { first_check: 90, warm_up: 10, measured: 20 }
+            Self { first_check: 90, warm_up: 10, idle: 60, loaded: 20 }
         }
     }
 
@@ -40,13 +42,11 @@ impl Timing {
 
     /// The requests of one phase. They outlast the measurement, which includes reading the counts.
     pub(super) fn request_count(self) -> usize {
-        usize::from(self.warm_up + self.measured + 2) * usize::from(REQUESTS_PER_SECOND)
+        usize::from(self.warm_up + self.loaded + 2) * usize::from(REQUESTS_PER_SECOND)
     }
 
-    /// Measures a system after the warm-up, and sends it nothing.
-    pub(super) async fn measure(self, system: Processes<'_>) -> Result<Usage> {
-        tokio::time::sleep(Duration::from_secs(self.warm_up.into())).await;
-        system.measure(Duration::from_secs(self.measured.into())).await
+    pub(super) async fn measure_idle(self, system: Processes<'_>) -> Result<Usage> {
+        self.measure_after_warm_up(system, self.idle).await
     }
 
     /// Measures a system under load. Fails unless `sink` gets one message for each request.
@@ -54,9 +54,15 @@ impl Timing {
         let first_number = sink.received_count();
         let expected_count = first_number + self.request_count();
         let requests = workload.requests(sink, first_number..expected_count);
-        let (usage, ()) = tokio::try_join!(self.measure(system), send_steadily(&system.servers[0].address, requests))?;
+        let measurement = self.measure_after_warm_up(system, self.loaded);
+        let (usage, ()) = tokio::try_join!(measurement, send_steadily(&system.servers[0].address, requests))?;
         sink.wait_for_count(expected_count).await?;
         Ok(usage)
+    }
+
+    async fn measure_after_warm_up(self, system: Processes<'_>, seconds: u8) -> Result<Usage> {
+        tokio::time::sleep(Duration::from_secs(self.warm_up.into())).await;
+        system.measure(Duration::from_secs(seconds.into())).await
     }
 }
 

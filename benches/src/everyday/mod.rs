@@ -135,7 +135,7 @@ async fn run_belfry(program: &Program, timing: Timing) -> Result<Round> {
     timing.wait_for_first_check().await;
     let redis = installation.store.redis.as_ref().context("the store is not Redis")?;
     let system = Processes { servers: &installation.nodes, redis, postgres: Some(&postgres) };
-    let mut round = vec![timing.measure(system).await?];
+    let mut round = vec![timing.measure_idle(system).await?];
     let mut notification_count = 0;
     for workload in [Workload::HtmlEmail, Workload::Trigger] {
         round.push(timing.measure_load(system, workload, &sink).await?);
@@ -158,7 +158,8 @@ async fn run_bullmq(timing: Timing) -> Result<Round> {
     let sink = Workload::HtmlEmail.start_sink().await?;
     let bullmq = BullMq::start(&sink, BULLMQ_TUNING).await?;
     let system = Processes { servers: &bullmq.servers, redis: &bullmq.redis, postgres: None };
-    let round = vec![timing.measure(system).await?, timing.measure_load(system, Workload::HtmlEmail, &sink).await?];
+    let round =
+        vec![timing.measure_idle(system).await?, timing.measure_load(system, Workload::HtmlEmail, &sink).await?];
     bullmq.stop().await?;
     Ok(round)
 }
