@@ -66,14 +66,33 @@ pub(super) struct AcceptItemResult {
     waiting_deliveries: Vec<WaitingDelivery>,
 }
 
-/// The sending end of each shard's accept queue.
-pub(super) type AcceptSenders = Vec<mpsc::Sender<ShardAcceptRequest>>;
+/// The sending ends of each shard's accept queues. Urgent requests have their own, so that a login code does not wait
+/// for the round trip of a broadcast's rows.
+pub(super) struct AcceptSenders {
+    urgent: Vec<mpsc::Sender<ShardAcceptRequest>>,
+    other: Vec<mpsc::Sender<ShardAcceptRequest>>,
+}
+
+impl AcceptSenders {
+    /// Also returns the receiving ends, each of which needs [`run_batches`].
+    pub(super) fn new(client: &RedisClient, shard_count: u16) -> (Self, Vec<mpsc::Receiver<ShardAcceptRequest>>) {
+        let (urgent, mut receivers) = create_queues(client, shard_count);
+        let (other, other_receivers) = create_queues(client, shard_count);
+        receivers.extend(other_receivers);
+        (Self { urgent, other }, receivers)
+    }
+
+    fn for_request(&self, request: &ShardAcceptRequest) -> Option<&mpsc::Sender<ShardAcceptRequest>> {
+        let senders = if request.is_urgent() { &self.urgent } else { &self.other };
+        senders.get(usize::from(request.shard))
+    }
+}
 
 /// Shards share a queue, unless they may be on different servers or a round trip may wait a second for the disk.
-pub(super) fn create_queues(
+fn create_queues(
     client: &RedisClient,
     shard_count: u16,
-) -> (AcceptSenders, Vec<mpsc::Receiver<ShardAcceptRequest>>) {
+) -> (Vec<mpsc::Sender<ShardAcceptRequest>>, Vec<mpsc::Receiver<ShardAcceptRequest>>) {
     if client.is_cluster() || client.waits_for_disk() {
         return (0..shard_count).map(|_| mpsc::channel(QUEUE_CAPACITY)).unzip();
     }
@@ -96,10 +115,9 @@ pub(super) async fn run_batches(
         while !pending.is_empty() {
             store.store_and_reply(take_next_round(&mut pending, store.shards.len())).await;
             if !pending.is_empty() {
-                // New requests must not wait for the backlog of another shard, nor urgent ones for any backlog.
+                // New requests must not wait for the backlog of another shard.
                 let room = max_pending.saturating_sub(pending.len());
                 pending.extend(std::iter::from_fn(|| receiver.try_recv().ok()).take(room));
-                pending.sort_by_cached_key(|request| !request.is_urgent());
             }
         }
     }
@@ -237,8 +255,9 @@ impl RedisStore {
     async fn enqueue_accept(&self, shard: u16, items: Vec<AcceptItem>) -> Result<Vec<AcceptItemResult>> {
         let closing_error = || StoreError::Unavailable("the store is closing".into());
         let (reply, response) = oneshot::channel();
-        let sender = self.accept_senders.get(usize::from(shard)).ok_or_else(closing_error)?;
-        sender.send(ShardAcceptRequest { shard, items, reply }).await.map_err(|_| closing_error())?;
+        let request = ShardAcceptRequest { shard, items, reply };
+        let sender = self.accept_senders.for_request(&request).ok_or_else(closing_error)?;
+        sender.send(request).await.map_err(|_| closing_error())?;
         response.await.map_err(|_| closing_error())?
     }
 

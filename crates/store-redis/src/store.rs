@@ -189,7 +189,7 @@ impl RedisStore {
         health_listener: Arc<dyn StoreHealthListener>,
         instance_id: u64,
     ) -> Arc<Self> {
-        let (accept_senders, accept_receivers) = accept::create_queues(&client, key_names.shard_count());
+        let (accept_senders, accept_receivers) = AcceptSenders::new(&client, key_names.shard_count());
         let Clocks { node: clock, store: store_clock } = clocks;
         let (mut tasks, queue_count) = (JoinSet::new(), if client.is_cluster() { key_names.shard_count() } else { 1 });
         let store = Arc::new_cyclic(|weak_self| Self {

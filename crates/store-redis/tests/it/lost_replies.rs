@@ -1,4 +1,4 @@
-//! Connections that are closed after the server has run a call but before its reply arrives. The runtime's
+//! Calls that the server has run, but whose reply is late, or lost with its connection. The runtime's
 //! clock stands still, so that a stalled process sees no timeout, and no periodic call takes a dropped reply.
 
 use std::io::{Read, Write};
@@ -13,14 +13,15 @@ use belfry_core::ports::caps::{CapLimit, EndReservationRequest, EndReservationRe
 use belfry_core::ports::deliveries::AcceptResult;
 use belfry_core::ports::outbox::OutboxStore;
 use belfry_domain::caps::ReservationOutcome;
-use belfry_domain::{KeyKind, derive_key};
-use belfry_store_contract::fixture::{acme, claim_request, intent};
+use belfry_domain::{KeyKind, Lane, Priority, derive_key};
+use belfry_store_contract::fixture::{acme, claim_request, in_lane, intent};
 use belfry_store_contract::harness::{Harness, ManualClock};
 use belfry_store_contract::samples::{device, device_token, outbox_message};
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::redis::RedisServer;
+use belfry_test_support::wait::wait_until;
 
 /// A TCP proxy in front of a server that can drop the next reply and close its connection.
 struct ReplyDroppingProxy {
@@ -28,6 +29,8 @@ struct ReplyDroppingProxy {
     drop_next_reply: Arc<AtomicBool>,
     /// Number of replies to let through, and number of replies to drop after that.
     drop_plan: Arc<Mutex<(usize, usize)>>,
+    /// No reply passes while this is locked.
+    reply_gate: Arc<tokio::sync::Mutex<()>>,
     /// Ends the blocking task that keeps Tokio from advancing a paused clock while it waits for the server.
     _clock_stopper: mpsc::Sender<()>,
 }
@@ -38,7 +41,8 @@ impl ReplyDroppingProxy {
         let address = listener.local_addr().unwrap().to_string();
         let (upstream, drop_next_reply) = (server.address(), Arc::new(AtomicBool::new(false)));
         let drop_plan = Arc::new(Mutex::new((0, 0)));
-        let drop_state = (drop_next_reply.clone(), drop_plan.clone());
+        let reply_gate = Arc::new(tokio::sync::Mutex::new(()));
+        let drop_state = (drop_next_reply.clone(), drop_plan.clone(), reply_gate.clone());
         // This thread blocks waiting for connections, so it ends only with the process.
         thread::spawn(move || {
             for downstream in listener.incoming().map_while(Result::ok) {
@@ -48,6 +52,7 @@ impl ReplyDroppingProxy {
                 let drop_state = drop_state.clone();
                 thread::spawn(move || {
                     forward(backend_clone, downstream_clone, || {
+                        drop(drop_state.2.blocking_lock());
                         drop_state.0.swap(false, Ordering::SeqCst) || should_drop_reply(&drop_state.1)
                     })
                 });
@@ -55,7 +60,7 @@ impl ReplyDroppingProxy {
         });
         let (clock_stopper, stopped) = mpsc::channel();
         tokio::task::spawn_blocking(move || stopped.recv());
-        Self { address, drop_next_reply, drop_plan, _clock_stopper: clock_stopper }
+        Self { address, drop_next_reply, drop_plan, reply_gate, _clock_stopper: clock_stopper }
     }
 
     fn drop_replies_after(&self, pass_count: usize, drop_count: usize) {
@@ -110,6 +115,27 @@ fn store_behind_proxy(server: &RedisServer) -> (Harness, Arc<RedisStore>, ReplyD
         belfry_test_support::redis::unique_instance_id(),
     );
     (Harness::with_store(store.clone(), &clock), store, proxy)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_urgent_accept_does_not_wait_for_the_reply_to_a_bulk_one() {
+    let server = RedisServer::start_default();
+    let (harness, _, proxy) = store_behind_proxy(&server);
+    harness.create(intent(&harness, "before")).await;
+    let closed_gate = proxy.reply_gate.lock().await;
+    let mut accepts = Vec::new();
+    for (key, priority) in [("row", Priority::Low), ("code", Priority::High)] {
+        let intent = in_lane(intent(&harness, key), &Lane::new("main", priority));
+        let exists = redis::Cmd::exists(KeyNames::new("belfry".into(), 1).notification(intent.notification.id));
+        let (store, mut connection) = (harness.store.clone(), server.connection());
+        accepts.push(tokio::spawn(async move { store.accept(vec![intent]).await }));
+        let probe = move || exists.query::<bool>(&mut connection).unwrap().then_some(());
+        tokio::task::spawn_blocking(move || wait_until(key, Duration::from_secs(30), probe)).await.unwrap();
+    }
+    drop(closed_gate);
+    for accept in accepts {
+        assert!(matches!(accept.await.unwrap().unwrap()[..], [AcceptResult::Created]));
+    }
 }
 
 /// If the claims were lost, their deliveries would wait for lease expiry and then be sent as possible duplicates.
