@@ -7,7 +7,6 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::broadcast_owner;
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::timeout::with_store_timeout;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, FanOutProgress, RowCursor, RowRateLimiter};
 use belfry_domain::{BroadcastId, Lane};
@@ -26,6 +25,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
 /// Number of rows in the first step, which reveals the lanes that the broadcast uses.
 const FIRST_STEP_ROWS: u64 = 8;
+/// A login code can wait behind each of a batch's store calls. Smaller batches would cost more calls for each row.
+const MAX_BATCH_ROWS: usize = 64;
 /// Minimum time between rate-limited steps. Otherwise a high rate would cost one write per row.
 const MIN_STEP_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -157,7 +158,7 @@ impl FanOut {
         let capacity =
             usize::try_from(backpressure.capacity_at(deps.clock.monotonic(), &self.lanes)).unwrap_or(usize::MAX);
         let room = self.pacing.room(deps, &self.broadcast, backpressure);
-        capacity.min(room).saturating_sub(batch.rows.len()).min(MAX_BATCH_ITEMS)
+        capacity.min(room).saturating_sub(batch.rows.len()).min(MAX_BATCH_ROWS)
     }
 
     /// Accepts the rows, then advances the cursor past them.
@@ -270,7 +271,7 @@ impl FanOut {
         backpressure: &mut Backpressure,
     ) -> Result<Result<usize, MonotonicTime>, StoreError> {
         let now = deps.clock.monotonic();
-        let mut max_rows = if self.chunk.is_some() { MAX_BATCH_ITEMS as u64 } else { FIRST_STEP_ROWS };
+        let mut max_rows = if self.chunk.is_some() { MAX_BATCH_ROWS as u64 } else { FIRST_STEP_ROWS };
         if let Some(rate) = self.broadcast.plan.rate {
             let rate_limiter = self.rate_limiter.get_or_insert_with(|| RowRateLimiter::new(rate, now));
 
@@ -290,7 +291,7 @@ impl FanOut {
         }
         Ok(match self.pacing.find_room(deps, &self.broadcast, backpressure).await? {
             0 => Err(backpressure.next_sample_at()),
-            room => Ok(room.min(usize::try_from(max_rows).unwrap_or(MAX_BATCH_ITEMS))),
+            room => Ok(room.min(usize::try_from(max_rows).unwrap_or(MAX_BATCH_ROWS))),
         })
     }
 
