@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use serde_json::value::RawValue;
+use serde::de::IgnoredAny;
 
 use super::ParseJsonError;
 
@@ -27,8 +27,9 @@ impl<'a> RawJson<'a> {
     /// # Errors
     /// [`ParseJsonError::Syntax`].
     pub fn parse(text: &'a str) -> Result<Self, ParseJsonError> {
-        let raw: &RawValue = serde_json::from_str(text).map_err(|error| ParseJsonError::from_serde(&error))?;
-        Ok(Self(raw.get()))
+        // Parsing into a `RawValue` would read the text twice.
+        serde_json::from_str::<IgnoredAny>(text).map_err(|error| ParseJsonError::from_serde(&error))?;
+        Ok(Self(text.trim_ascii()))
     }
 
     /// Wraps text that is already known to be one valid JSON value, such as a copy of what [`Self::as_str`] returned.
