@@ -45,7 +45,7 @@ use crate::sim::misses::ledger::RecordVersion;
 use crate::sim::scenario::{SimRun, owner};
 use crate::sim::world::World;
 
-/// Simulated time after which an unfinished simulation is treated as stuck.
+/// Simulated time after which an unfinished simulation is treated as stuck, not counting a held resend.
 const TIME_LIMIT: Duration = Duration::from_secs(150);
 /// The extra time allowed for clock jumps.
 const MAX_CLOCK_DELAY: Duration = Duration::from_secs(180);
@@ -343,10 +343,16 @@ impl WorkflowCluster {
         run.ended_at.is_some() && !self.world.observations().ledger.queued_runs.contains(&version)
     }
 
+    /// If no other call succeeds, the last resend of an at-least-once message waits for up to half of its expiry.
+    fn longest_resend_hold(&self, run: &SimRun) -> Duration {
+        let class = &run.classes[self.plan.class];
+        if class.is_at_most_once() { Duration::ZERO } else { class.expiry / 2 }
+    }
+
     /// Whether all callers, workflow runs and deliveries have ended, or the deadline has passed.
     pub fn is_finished(&self, run: &SimRun) -> bool {
         let now = self.world.sim.now();
-        if now > self.deadline {
+        if now > self.deadline + self.longest_resend_hold(run) {
             return true;
         }
         if self.caller_log().active_caller_count > 0 || self.faults.is_stalled() {

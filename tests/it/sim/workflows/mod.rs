@@ -23,6 +23,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use belfry_domain::workflow::RunEnd;
+use belfry_domain::{Outcome, Reason, ReasonCode};
 use belfry_test_support::size::sized;
 use cluster::WorkflowCluster;
 use faults::{Interruption, Point};
@@ -107,6 +108,23 @@ fn random_faults_violate_no_workflow_guarantee() {
         assert_eq!(end_states, ["cancelled", "completed", "dropped", "merged", "stopped", "throttled"].into());
         assert!(has_full_batch);
     }
+}
+
+#[test]
+fn a_step_whose_last_resend_is_held_is_sent_after_half_of_its_expiry() {
+    let mut plan = WorkflowPlan::new(0, 1, vec![PlannedTrigger::new("comment", TRIGGER_TIME)]);
+    plan.class = "receipt";
+    plan.run.inject_faults = true;
+    let (mut run, cluster) = WorkflowCluster::prepare(plan);
+    // The second resend is the first that can be held.
+    run.classes.get_mut("receipt").unwrap().resend_limit = 2;
+    run.world.observations().account_error =
+        Some(Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::TimedOutAfter) });
+    run.run_to_completion();
+    assert_no_violations(&Oracle::check(&run, &cluster), "with a held resend");
+    let received = run.world.observations().received_messages.clone();
+    assert_eq!(received.len(), 2);
+    assert!(received[0].at.since(run.world.started_at) >= run.classes["receipt"].expiry / 2);
 }
 
 #[test]
