@@ -63,6 +63,11 @@ fn seeds(default_count: u64) -> std::ops::Range<u64> {
     first..first + count
 }
 
+/// Whether [`seeds`] returns a test's own seeds. Only those are known to reach each rare case that the test expects.
+fn uses_default_seeds() -> bool {
+    env_number("BELFRY_SIM_SEED").is_none() && env_number("BELFRY_SIM_SEEDS").is_none()
+}
+
 /// Generates the plan for a seed: which requests are made and when each node crashes.
 fn random_plan(seed: u64, bug: Option<Bug>) -> RunPlan {
     let mut rng = SplitMix64(seed ^ 0x5eed);

@@ -20,7 +20,7 @@ use super::accept_path::{Intent, RECIPIENT_KEY_PREFIX};
 use super::bugs::Bug;
 use super::scenario::{RunPlan, SimRun};
 use super::workflows::cluster::expect_ready;
-use super::{invariants, random_plan, seeds};
+use super::{invariants, random_plan, seeds, uses_default_seeds};
 
 /// Seeds at the default size. They must find every injected bug.
 const DEFAULT_SEED_COUNT: u64 = 30;
@@ -50,9 +50,8 @@ fn prepare(seed: u64, bug: Option<Bug>) -> SimRun {
 
 #[test]
 fn random_faults_hide_no_miss_and_cause_no_false_report() {
-    let seeds = seeds(sized(DEFAULT_SEED_COUNT, 300));
     let mut fates = BTreeSet::new();
-    for seed in seeds.clone() {
+    for seed in seeds(sized(DEFAULT_SEED_COUNT, 300)) {
         let run = prepare(seed, None);
         let finished = run.run_to_completion();
         let violations = [violations(&run), invariants::violations(&run, &run.plan.intents, finished)].concat();
@@ -60,7 +59,7 @@ fn random_faults_hide_no_miss_and_cause_no_false_report() {
         let ids = run.world.observations().acknowledged_ids.clone();
         fates.extend(ids.into_values().map(|id| oracle::fate(&run.world, &run.read_record(id).unwrap())));
     }
-    if seeds.end - seeds.start >= DEFAULT_SEED_COUNT {
+    if uses_default_seeds() {
         assert!(fates.is_superset(&[Fate::Reached, Fate::NotWanted, Fate::Missed].into()), "{fates:?}");
     }
 }

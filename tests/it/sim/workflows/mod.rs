@@ -92,9 +92,8 @@ fn interrupt_at_each_store_call(plan: &WorkflowPlan, interruption: Interruption,
 
 #[test]
 fn random_faults_violate_no_workflow_guarantee() {
-    let seeds = super::seeds(sized(DEFAULT_SEED_COUNT, 60));
     let (mut end_states, mut has_full_batch) = (BTreeSet::new(), false);
-    for seed in seeds.clone() {
+    for seed in super::seeds(sized(DEFAULT_SEED_COUNT, 60)) {
         let (run, cluster) = WorkflowCluster::prepare(WorkflowPlan::random(seed, None));
         run.run_to_completion();
         let oracle = Oracle::check(&run, &cluster);
@@ -104,7 +103,7 @@ fn random_faults_violate_no_workflow_guarantee() {
         end_states.extend(oracle.runs.values().map(|run| run.state_name));
         has_full_batch |= oracle.runs.values().any(|run| run.items.len() == MAX_BATCH_ITEMS);
     }
-    if seeds.end - seeds.start >= DEFAULT_SEED_COUNT {
+    if super::uses_default_seeds() {
         assert_eq!(end_states, ["cancelled", "completed", "dropped", "merged", "stopped", "throttled"].into());
         assert!(has_full_batch);
     }

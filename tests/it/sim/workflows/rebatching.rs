@@ -93,8 +93,7 @@ fn check_item(oracle: &Oracle<'_>, plan: &WorkflowPlan, trigger: &PlannedTrigger
 #[test]
 fn slow_random_faults_and_changes_lose_and_double_no_item() {
     let mut runs = Vec::new();
-    let seeds = crate::sim::seeds(sized(10, 60));
-    for seed in seeds.clone() {
+    for seed in crate::sim::seeds(sized(10, 60)) {
         // Frequencies and mutes apply only to optional classes.
         let mut plan = WorkflowPlan { class: "marketing", redefine_at: None, ..WorkflowPlan::random(seed, None) };
         plan.triggers.iter_mut().for_each(|trigger| trigger.kind = WorkflowKind::Comment);
@@ -103,7 +102,7 @@ fn slow_random_faults_and_changes_lose_and_double_no_item() {
         let change = |second| (Some(Duration::from_secs(second)), Frequency::ALL[rng.below(3) as usize]);
         runs.extend(simulate(plan, (0..20).step_by(2).map(change).collect()).0);
     }
-    if seeds.count() > 1 {
+    if crate::sim::uses_default_seeds() {
         assert_eq!(
             BTreeSet::from_iter(runs.iter().map(|run| run.state_name)),
             ["cancelled", "completed", "dropped", "merged"].into()

@@ -190,9 +190,8 @@ pub fn render_table() -> String {
 
 #[test]
 fn each_wait_fetch_and_branch_has_one_result_under_random_faults() {
-    let seeds = crate::sim::seeds(sized(DEFAULT_SEED_COUNT, 60));
     let mut outcomes = BTreeSet::new();
-    for seed in seeds.clone() {
+    for seed in crate::sim::seeds(sized(DEFAULT_SEED_COUNT, 60)) {
         simulate(random_plan(seed, None), |oracle, _, _| {
             assert_no_violations(oracle, &format!("replay with BELFRY_SIM_SEED={seed}"));
             outcomes.extend(
@@ -200,10 +199,9 @@ fn each_wait_fetch_and_branch_has_one_result_under_random_faults() {
             );
         });
     }
-    assert!(
-        seeds.count() == 1 || outcomes == ["fetch_failed", "fetched", "matched", "timed_out"].into(),
-        "{outcomes:?}"
-    );
+    if crate::sim::uses_default_seeds() {
+        assert_eq!(outcomes, ["fetch_failed", "fetched", "matched", "timed_out"].into());
+    }
 }
 
 #[test]

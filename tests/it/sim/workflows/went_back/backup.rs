@@ -95,15 +95,16 @@ fn simulate<T>(seed: u64, bug: Option<Bug>, inspect: impl FnOnce(&Oracle<'_>) ->
 
 #[test]
 fn a_restored_backup_sends_no_wrong_or_repeated_message() {
-    let seeds = crate::sim::seeds(sized(DEFAULT_SEED_COUNT, 200));
-    let mut has_held_run = seeds.clone().count() == 1;
-    for seed in seeds {
+    let mut has_held_run = false;
+    for seed in crate::sim::seeds(sized(DEFAULT_SEED_COUNT, 200)) {
         simulate(seed, None, |oracle| {
             assert_no_violations(oracle, &format!("replay with BELFRY_SIM_SEED={seed}"));
             has_held_run |= oracle.runs.values().any(|run| run.state.end() == Some(RunEnd::Failed(RunError::Restored)));
         });
     }
-    assert!(has_held_run);
+    if crate::sim::uses_default_seeds() {
+        assert!(has_held_run);
+    }
 }
 
 #[test]

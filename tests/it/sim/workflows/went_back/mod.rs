@@ -217,16 +217,17 @@ fn simulate<T>(plan: WorkflowPlan, inspect: impl FnOnce(&Oracle<'_>) -> T) -> T 
 
 #[test]
 fn a_lagging_standby_sends_no_wrong_message_and_omits_none() {
-    let seeds = crate::sim::seeds(sized(DEFAULT_SEED_COUNT, 60));
-    let mut has_diverged_run = seeds.clone().count() == 1;
-    for seed in seeds {
+    let mut has_diverged_run = false;
+    for seed in crate::sim::seeds(sized(DEFAULT_SEED_COUNT, 60)) {
         simulate(random_plan(seed, None), |oracle| {
             assert_no_violations(oracle, &format!("replay with BELFRY_SIM_SEED={seed}"));
             has_diverged_run |=
                 oracle.runs.values().any(|run| run.state.end() == Some(RunEnd::Failed(RunError::Restored)));
         });
     }
-    assert!(has_diverged_run);
+    if crate::sim::uses_default_seeds() {
+        assert!(has_diverged_run);
+    }
 }
 
 /// In this seed, the standby has erased a trigger's data but still lists the trigger under its recipient.
