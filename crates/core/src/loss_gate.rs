@@ -118,6 +118,12 @@ impl LossGate {
         GatedRead { gate: self, epoch: (self.sending() != Sending::Stopped).then_some(epoch) }
     }
 
+    /// Call this before the reads or writes that a later wait for durability is meant to confirm.
+    #[must_use]
+    pub fn pin_servers(&self) -> ServerPin<'_> {
+        ServerPin { gate: self, server_generation: self.server_generation() }
+    }
+
     /// Returns the loss that this node last loaded, at its start or before its gate opened.
     #[must_use]
     pub fn last_loss(&self) -> Option<LastLoss> {
@@ -126,6 +132,28 @@ impl LossGate {
 
     pub fn set_last_loss(&self, loss: Option<LastLoss>) {
         self.lock().last_loss = loss;
+    }
+}
+
+/// The servers that a node used when an operation began. A wait for durability says nothing about earlier calls that
+/// went to another server: a new primary confirms only the data that it has.
+#[derive(Clone, Copy)]
+pub struct ServerPin<'a> {
+    gate: &'a LossGate,
+    server_generation: u64,
+}
+
+impl ServerPin<'_> {
+    /// Awaits a wait for durability, and checks that it has covered every call since the pin was made.
+    ///
+    /// # Errors
+    /// The wait failed, or a server was restarted or replaced, so that the operation must be repeated.
+    pub async fn confirm(self, wait: impl Future<Output = Result<(), StoreError>>) -> Result<(), StoreError> {
+        wait.await?;
+        if self.gate.server_generation() == self.server_generation {
+            return Ok(());
+        }
+        Err(StoreError::Unavailable("Redis was restarted or replaced before it confirmed the call".into()))
     }
 }
 

@@ -59,6 +59,7 @@ impl RedisStore {
         devices: &[(String, NewDevice)],
         routes: &BTreeMap<ChannelKind, Vec<Route>>,
     ) -> Result<Vec<ImportDeviceResult>> {
+        let pin = self.loss_gate.pin_servers();
         let mut imports = Vec::with_capacity(devices.len());
         for (recipient, device) in devices {
             imports.push(self.new_import(
@@ -77,7 +78,7 @@ impl RedisStore {
         let joins = Vec::from_iter(batches.into_iter().map(|batch| self.join_tokens(owner, batch)));
         let written_keys = try_join_all(joins).await?.into_iter().flatten();
         let key_by_shard = BTreeMap::from_iter(written_keys.map(|key| (self.shard_of_key(&key), key)));
-        self.wait_until_keys_durable(key_by_shard.into_values().collect()).await?;
+        self.wait_until_keys_durable(pin, key_by_shard.into_values().collect()).await?;
         Ok(imports.iter().map(|import| import.result).collect())
     }
 

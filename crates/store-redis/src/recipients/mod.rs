@@ -105,13 +105,15 @@ fn encode_profile(profile: &Profile) -> Result<Vec<u8>> {
 #[async_trait]
 impl RecipientStore for RedisStore {
     async fn put_profile(&self, owner: &Owner, recipient: &str, profile: &Profile) -> Result<()> {
+        let pin = self.loss_gate.pin_servers();
         let key = self.key_names.recipient(&recipient_digest(owner, recipient));
         let args = vec![encode_profile(profile)?, index_member(owner, recipient)];
         self.run_indexed_recipient_op(owner, &key, "profile", args).await?;
-        self.wait_until_keys_durable(vec![key]).await
+        self.wait_until_keys_durable(pin, vec![key]).await
     }
 
     async fn swap_profiles(&self, owner: &Owner, swaps: Vec<ProfileSwap>) -> Result<Vec<bool>> {
+        let pin = self.loss_gate.pin_servers();
         let mut key_by_shard = BTreeMap::new();
         let mut calls = Vec::new();
         for swap in swaps {
@@ -121,7 +123,7 @@ impl RecipientStore for RedisStore {
             calls.push(self.swap_profile(owner, key, swap));
         }
         let results = futures::future::try_join_all(calls).await?;
-        self.wait_until_keys_durable(key_by_shard.into_values().collect()).await?;
+        self.wait_until_keys_durable(pin, key_by_shard.into_values().collect()).await?;
         Ok(results)
     }
 
@@ -203,6 +205,7 @@ impl RecipientStore for RedisStore {
     }
 
     async fn remove_recipient(&self, owner: &Owner, recipient: &str) -> Result<bool> {
+        let pin = self.loss_gate.pin_servers();
         let change = Change::RecipientRemoved { owner: owner.clone(), recipient: recipient.into() };
         self.unsubscribe_from_all(owner, recipient).await?;
         let digest = recipient_digest(owner, recipient);
@@ -225,7 +228,7 @@ impl RecipientStore for RedisStore {
             )
             .await?;
             if self.delete_stamped_devices(owner, &key, args, Some(&change)).await? {
-                self.wait_until_keys_durable(vec![key]).await?;
+                self.wait_until_keys_durable(pin, vec![key]).await?;
                 return Ok(existed);
             }
         }
@@ -239,6 +242,7 @@ impl RecipientStore for RedisStore {
         device: &NewDevice,
         now: UnixMs,
     ) -> Result<RegisterDeviceResult> {
+        let pin = self.loss_gate.pin_servers();
         let location = DeviceLocation::new(owner, recipient, &device.id);
         for _ in 0..MAX_CAS_ATTEMPTS {
             let previous = self.read_stamped_device(&location).await?;
@@ -262,7 +266,7 @@ impl RecipientStore for RedisStore {
                 }
                 DeviceWriteResult::TooManyDevices => return Ok(RegisterDeviceResult::TooMany),
             }
-            if self.transfer_token(owner, &token_key, &registration).await? {
+            if self.transfer_token(pin, owner, &token_key, &registration).await? {
                 return Ok(RegisterDeviceResult::Stored(Box::new(updated_device)));
             }
         }
@@ -275,13 +279,14 @@ impl RecipientStore for RedisStore {
         device_ref: &DeviceRef,
         routes: &[Route],
     ) -> Result<Option<UnixMs>> {
+        let pin = self.loss_gate.pin_servers();
         let location = DeviceLocation::new(owner, &device_ref.recipient, &device_ref.device);
         let Some(StampedDevice { stamp, device, .. }) = self.read_stamped_device(&location).await? else {
             return Ok(None);
         };
         let (lost_at, written_keys) =
             self.evict_other_holders(owner, &device, &Registration { location, stamp }, routes).await?;
-        self.wait_until_keys_durable(written_keys).await?;
+        self.wait_until_keys_durable(pin, written_keys).await?;
         Ok(lost_at)
     }
 
@@ -312,6 +317,7 @@ impl RecipientStore for RedisStore {
     }
 
     async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool> {
+        let pin = self.loss_gate.pin_servers();
         let change = Change::DeviceRemoved {
             owner: owner.clone(),
             recipient: device_ref.recipient.clone(),
@@ -322,14 +328,14 @@ impl RecipientStore for RedisStore {
         for _ in 0..MAX_CAS_ATTEMPTS {
             let Some(StampedDevice { stamp, device, .. }) = self.read_stamped_device(&location).await? else {
                 // An earlier call whose reply was lost may have removed the device, so wait until that is durable.
-                self.wait_until_keys_durable(vec![key]).await?;
+                self.wait_until_keys_durable(pin, vec![key]).await?;
                 return Ok(false);
             };
             let registration = Registration { location: location.clone(), stamp };
             self.unindex_device(owner, &device, &registration).await?;
             let args = vec![b"0".to_vec(), location.hash_field(), registration.stamp.into_bytes()];
             if self.delete_stamped_devices(owner, &key, args, Some(&change)).await? {
-                self.wait_until_keys_durable(vec![key]).await?;
+                self.wait_until_keys_durable(pin, vec![key]).await?;
                 return Ok(true);
             }
         }
@@ -344,6 +350,7 @@ impl RecipientStore for RedisStore {
     }
 
     async fn invalidate_token(&self, owner: &Owner, report: &DeadToken) -> Result<bool> {
+        let pin = self.loss_gate.pin_servers();
         let mut written_keys = self.insert_dead_token(owner, report).await?;
         let invalidate = |device| match devices::apply_invalidation(device, report) {
             TokenInvalidation::Changed(device) => (Some(*device), true),
@@ -352,22 +359,24 @@ impl RecipientStore for RedisStore {
         };
         let was_applied = self.update_reported_device(owner, report, invalidate).await?;
         written_keys.extend(self.reported_recipient_key(owner, report));
-        self.wait_until_keys_durable(written_keys).await?;
+        self.wait_until_keys_durable(pin, written_keys).await?;
         Ok(was_applied)
     }
 
     async fn reactivate_device(&self, owner: &Owner, report: &DeadToken) -> Result<()> {
+        let pin = self.loss_gate.pin_servers();
         self.update_reported_device(owner, report, |device| (devices::revert_invalidation(device, report), true))
             .await?;
-        self.wait_until_keys_durable(self.reported_recipient_key(owner, report).into_iter().collect()).await
+        self.wait_until_keys_durable(pin, self.reported_recipient_key(owner, report).into_iter().collect()).await
     }
 
     async fn restore_token(&self, owner: &Owner, report: &DeadToken) -> Result<()> {
+        let pin = self.loss_gate.pin_servers();
         let mut written_keys = self.delete_dead_token(owner, report).await?;
         self.update_reported_device(owner, report, |device| (devices::revert_invalidation(device, report), true))
             .await?;
         written_keys.extend(self.reported_recipient_key(owner, report));
-        self.wait_until_keys_durable(written_keys).await
+        self.wait_until_keys_durable(pin, written_keys).await
     }
 
     async fn list_dead_tokens(

@@ -1,5 +1,6 @@
 //! The calls of `lua/recipient.lua`.
 
+use belfry_core::loss_gate::ServerPin;
 use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_DEVICES, Profile, ProfileSwap, RecipientPage};
@@ -181,13 +182,13 @@ impl RedisStore {
         Ok(replies::into_list(self.client.run(call).await?)?.into_iter().next())
     }
 
-    /// Waits until the writes to these keys meet the configured durability. Called once at the end, because waiting
-    /// after each step would exceed the caller's timeout.
-    pub(super) async fn wait_until_keys_durable(&self, keys: Vec<Vec<u8>>) -> Result<()> {
+    /// Waits until the writes to these keys since `pin` meet the configured durability. Called once at the end,
+    /// because waiting after each step would exceed the caller's timeout.
+    pub(super) async fn wait_until_keys_durable(&self, pin: ServerPin<'_>, keys: Vec<Vec<u8>>) -> Result<()> {
         let calls = keys.into_iter().map(|key| {
             let (script, keys) = (&self.scripts.key_exists, vec![key]);
             self.client.run(ScriptCall { script, keys, args: Vec::new(), wait_for: WaitFor::Durable, generation: None })
         });
-        futures::future::try_join_all(calls).await.map(drop)
+        pin.confirm(async { futures::future::try_join_all(calls).await.map(drop) }).await
     }
 }

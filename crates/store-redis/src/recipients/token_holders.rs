@@ -1,5 +1,6 @@
 //! Gives each token one device, and evicts the devices that lose a token or make room.
 
+use belfry_core::loss_gate::ServerPin;
 use belfry_core::policy::Route;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{Device, MAX_DEVICES};
@@ -104,6 +105,7 @@ impl RedisStore {
     /// Returns false if ownership cannot be determined and the registration must start over.
     pub(super) async fn transfer_token(
         &self,
+        pin: ServerPin<'_>,
         owner: &Owner,
         token_key: &[u8],
         registration: &Registration,
@@ -120,7 +122,7 @@ impl RedisStore {
             self.release_token(token_key, &holder).await?;
             written_keys.push(key);
         }
-        self.wait_until_keys_durable(written_keys).await?;
+        self.wait_until_keys_durable(pin, written_keys).await?;
         Ok(true)
     }
 }

@@ -12,6 +12,7 @@ use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::caps::{CapLimit, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
 use belfry_core::ports::deliveries::AcceptResult;
 use belfry_core::ports::outbox::OutboxStore;
+use belfry_core::ports::recipients::{Profile, ProfileSwap, RecipientStore};
 use belfry_domain::caps::ReservationOutcome;
 use belfry_domain::{KeyKind, Lane, Priority, derive_key};
 use belfry_store_contract::fixture::{acme, claim_request, in_lane, intent};
@@ -136,6 +137,36 @@ async fn an_urgent_accept_does_not_wait_for_the_reply_to_a_bulk_one() {
     for accept in accepts {
         assert!(matches!(accept.await.unwrap().unwrap()[..], [AcceptResult::Created]));
     }
+}
+
+/// A profile is written by one call and confirmed by a second, which must not count if it reaches another server.
+#[tokio::test(start_paused = true)]
+async fn a_profile_is_not_confirmed_by_a_server_that_lacks_it() {
+    let mut server = RedisServer::start_default();
+    let (_, store, proxy) = store_behind_proxy(&server);
+    let create = |recipient: &str| {
+        let new = Profile { attributes: [("plan".into(), "pro".into())].into(), ..Profile::default() };
+        let swaps = vec![ProfileSwap { recipient: recipient.into(), expected: Profile::default(), new }];
+        let store = store.clone();
+        tokio::spawn(async move { store.swap_profiles(&acme(), swaps).await })
+    };
+    assert_eq!(create("before").await.unwrap(), Ok(vec![true]));
+    let _: String = server.query(&["SAVE"]);
+    let saved_key_count: usize = server.query(&["DBSIZE"]);
+
+    let closed_gate = proxy.reply_gate.lock().await;
+    let write = create("ann");
+    let mut connection = server.connection();
+    let probe = move || (redis::cmd("DBSIZE").query::<usize>(&mut connection).unwrap() > saved_key_count).then_some(());
+    tokio::task::spawn_blocking(move || wait_until("the write", Duration::from_secs(30), probe)).await.unwrap();
+    server.kill();
+    server.restart();
+    drop(closed_gate);
+
+    let error = write.await.unwrap().unwrap_err().to_string();
+    assert!(error.contains("restarted or replaced"), "{error}");
+    assert!(store.get_recipient(&acme(), "ann").await.unwrap().is_none());
+    assert_eq!(create("ann").await.unwrap(), Ok(vec![true]));
 }
 
 /// If the claims were lost, their deliveries would wait for lease expiry and then be sent as possible duplicates.
