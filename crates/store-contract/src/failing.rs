@@ -1,9 +1,10 @@
 //! A store wrapper that fails on demand: before an operation, after it, or by never responding.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use async_trait::async_trait;
+use belfry_core::loss_gate::LossGate;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DueUrgency;
@@ -20,6 +21,9 @@ pub struct FailingStore {
     should_lose_reply: AtomicBool,
     should_hang: AtomicBool,
     accepted_count: AtomicUsize,
+    /// A server that answers the next `read`, and is then replaced.
+    old_primary: Mutex<Option<Arc<SqliteStore>>>,
+    server_generation: Arc<AtomicU64>,
 }
 
 impl FailingStore {
@@ -30,6 +34,8 @@ impl FailingStore {
             should_lose_reply: AtomicBool::new(false),
             should_hang: AtomicBool::new(false),
             accepted_count: AtomicUsize::new(0),
+            old_primary: Mutex::default(),
+            server_generation: Arc::default(),
         })
     }
 
@@ -53,6 +59,16 @@ impl FailingStore {
 
     pub fn lose_next_reply(&self) {
         self.should_lose_reply.store(true, Ordering::SeqCst);
+    }
+
+    /// Answers the next `read` from `old_primary`, as a node does just before it learns of a failover.
+    pub fn read_once_from(&self, old_primary: Arc<SqliteStore>) {
+        *self.old_primary.lock().unwrap() = Some(old_primary);
+    }
+
+    /// Returns a gate that notices this store's failovers.
+    pub fn loss_gate(&self) -> Arc<LossGate> {
+        Arc::new(LossGate::new(self.server_generation.clone()))
     }
 
     /// Returns how many notifications were durably created.
@@ -117,7 +133,12 @@ impl DeliveryStore for FailingStore {
         self.inner_or_fail().await?.get_tombstone(id).await
     }
     async fn read(&self, owner: &Owner, id: NotificationId) -> Result<Option<NotificationRecord>, StoreError> {
-        self.inner_or_fail().await?.read(owner, id).await
+        let Some(old_primary) = self.old_primary.lock().unwrap().take() else {
+            return self.inner_or_fail().await?.read(owner, id).await;
+        };
+        let record = old_primary.read(owner, id).await;
+        self.server_generation.fetch_add(1, Ordering::SeqCst);
+        record
     }
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>, StoreError> {
         self.inner_or_fail().await?.read_by_delivery(owner, id).await

@@ -153,6 +153,7 @@ fn steps(deps: &WorkflowDeps, storage: &Storage) -> Steps {
         circuits: deps.circuits.clone(),
         inbox: deps.services.inbox(),
         deliveries: deps.services.deps.deliveries.clone(),
+        loss_gate: deps.services.platform.loss_gate.clone(),
         clock: deps.services.platform.clock.clone(),
         policy: deps.services.platform.policy.clone(),
     });

@@ -133,10 +133,11 @@ impl IntakeService {
         caller: &Caller,
         id: NotificationId,
     ) -> Result<Option<StoredIntent>, StoreError> {
+        let pin = self.platform.loss_gate.pin_servers();
         let stored_record = self.deliveries.read(&caller.owner(), id).await;
         let read_error = stored_record.as_ref().err().cloned();
         if let Ok(Some(record)) = stored_record {
-            self.deliveries.wait_until_durable_for(&[id.0]).await?;
+            pin.confirm(self.deliveries.wait_until_durable_for(&[id.0])).await?;
             return Ok(Some(StoredIntent::Record(Box::new(record))));
         }
         // The class, and its window, may no longer exist; the longest configured window is the best estimate.

@@ -1,5 +1,7 @@
 //! Actions on deliveries: cancel, redrive, send again and resolve.
 
+use std::sync::Arc;
+
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::OUTBOX_PROVIDER;
 use belfry_core::ports::clock::Clock as _;
@@ -102,6 +104,43 @@ async fn send_again_requires_after_send_to_match_the_current_send_number() {
     let url = format!("/v1/deliveries/{delivery_id}/send-again");
     let keyless_response = app.request(Method::POST, &url).json(&json!({"after_send": 2})).send().await;
     assert_eq!(keyless_response.problem(), (400, "missing_idempotency_key".into()));
+}
+
+/// Returns a server whose store can fail over, and one whose store plays the old primary.
+async fn apps_for_failover() -> (TestApp, Arc<FailingStore>, TestApp) {
+    let store = FailingStore::new();
+    let options =
+        TestAppOptions { deliveries: Some(store.clone()), loss_gate: store.loss_gate(), ..TestAppOptions::default() };
+    let app = TestApp::with_options(options).await;
+    store.set_inner(app.store.clone());
+    (app, store, TestApp::new().await)
+}
+
+#[tokio::test]
+async fn a_request_that_only_the_old_primary_has_is_not_acknowledged() {
+    let (app, store, old_app) = apps_for_failover().await;
+    let mut body = email_request("receipt");
+    body["expires_at"] = json!(rfc3339(app.clock.now().plus(DAY)));
+    assert_eq!(old_app.send("k", &body).await.status, 202);
+    // A request that is no longer valid is looked up by a read.
+    app.clock.advance(2 * DAY);
+    store.read_once_from(old_app.store.clone());
+    assert_eq!(app.send("k", &body).await.problem(), (503, "store_unavailable".into()));
+    assert_eq!(app.send("k", &body).await.status, 422);
+}
+
+#[tokio::test]
+async fn a_cancellation_that_only_the_old_primary_has_is_not_acknowledged() {
+    let (app, store, old_app) = apps_for_failover().await;
+    let (id, _) = send_email(&app, "receipt").await;
+    assert_eq!(send_email(&old_app, "receipt").await.0, id);
+    let path = format!("/v1/notifications/{id}/cancel");
+    let cancel = async |app: &TestApp| app.request(Method::POST, &path).json(&json!({})).send().await;
+    assert_eq!(cancel(&old_app).await.status, 200);
+    store.read_once_from(old_app.store.clone());
+    assert_eq!(cancel(&app).await.problem(), (503, "store_unavailable".into()));
+    assert_eq!(cancel(&app).await.status, 200);
+    assert_eq!(get_first_delivery(&app, &id).await["state"], "cancelled");
 }
 
 /// A duplicate is detected by a read, which may see data that is not yet on disk. Its response therefore waits for

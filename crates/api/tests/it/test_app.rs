@@ -10,6 +10,7 @@ use belfry_api::server::{Server, ServerLimits, ShutdownReport};
 use belfry_api::state::rate_limit::CurrentRateLimit;
 use belfry_api::{ApiLimits, Deps, Drain, key_format};
 use belfry_core::crypto::vault::Vault;
+use belfry_core::loss_gate::LossGate;
 use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
@@ -89,6 +90,7 @@ pub struct TestAppOptions {
     pub deliveries: Option<Arc<dyn DeliveryStore>>,
     /// Replaces the document store, except that of the dashboard.
     pub documents: Option<Arc<dyn DocumentStore>>,
+    pub loss_gate: Arc<LossGate>,
     pub limits: ApiLimits,
     pub server_limits: ServerLimits,
     pub bootstrap_key: Option<String>,
@@ -112,6 +114,7 @@ impl Default for TestAppOptions {
             preferences: None,
             digests: |store| store,
             suppressions: None,
+            loss_gate: Arc::default(),
             // The store deadline is long because the test machine may be busy. Tests of that deadline override it.
             limits: ApiLimits { store_deadline: TEST_TIMEOUT, ..ApiLimits::default() },
             server_limits: ServerLimits::default(),
@@ -230,7 +233,7 @@ fn api_deps(
         shared_deps.clone(),
         &[7; 32],
         ServiceOptions {
-            loss_gate: Arc::default(),
+            loss_gate: options.loss_gate.clone(),
             inboxes: Some(inboxes.clone()),
             stored_templates: Some(templates.clone()),
             format: if options.keep_rollback {

@@ -385,7 +385,8 @@ pub trait DeliveryStore: Send + Sync + 'static {
 
     /// Waits until everything read before the call has the store's configured durability. A read can see writes that
     /// are not yet on disk, so answering a duplicate from a read alone could acknowledge data that a power cut would
-    /// lose.
+    /// lose. The read may have gone to a server that has since been replaced, so await this through
+    /// [`crate::loss_gate::ServerPin::confirm`].
     async fn wait_until_durable(&self) -> Result<(), StoreError>;
 
     /// Like [`Self::wait_until_durable`], for the shards that have these ids, so that another's trouble delays nothing.

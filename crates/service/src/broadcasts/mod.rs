@@ -221,11 +221,12 @@ impl BroadcastService {
     ) -> Result<Option<Broadcast>, StoreError> {
         let id = BroadcastId::from_idempotency_key(&caller.tenant, &caller.environment, &caller.namespace, key);
         let owner = caller.owner();
+        let pin = self.platform.loss_gate.pin_servers();
         let content = self.store.get_broadcast_content(&owner, id).await?;
         if !content.is_some_and(|content| content_expiry::is_same_request(&content, request_json)) {
             return Ok(None);
         }
-        self.deliveries.wait_until_durable().await?;
+        pin.confirm(self.deliveries.wait_until_durable()).await?;
         self.store.get_broadcast(&owner, id).await
     }
 
@@ -291,6 +292,7 @@ impl BroadcastService {
         transition: impl Fn(&Broadcast, UnixMs) -> Result<Broadcast, BroadcastError> + Send,
     ) -> Result<Option<Result<(Broadcast, bool), BroadcastError>>, StoreError> {
         for _ in 0..MAX_CAS_ATTEMPTS {
+            let pin = self.platform.loss_gate.pin_servers();
             let Some(current) = self.store.get_broadcast(owner, id).await? else { return Ok(None) };
             let updated = match transition(&current, self.now()) {
                 Ok(updated) => updated,
@@ -298,7 +300,7 @@ impl BroadcastService {
             };
             if updated == current {
                 // The state that was read may not be on disk yet; never report what a crash could still undo.
-                self.deliveries.wait_until_durable().await?;
+                pin.confirm(self.deliveries.wait_until_durable()).await?;
                 return Ok(Some(Ok((current, false))));
             }
             if self.store.write_broadcast(&updated).await? {

@@ -7,6 +7,27 @@ use belfry_domain::{Delivery, DeliveryEvent, Transition};
 use super::{DeliveryService, MAX_CAS_ATTEMPTS};
 
 impl DeliveryService {
+    /// Waits until the states that rejected an event are durable, because a duplicate gets the same response as the
+    /// original. Reads the deliveries again, since they may come from a primary that has been replaced.
+    pub(super) async fn confirm_rejections(
+        &self,
+        deliveries: &[Delivery],
+        event_for: impl Fn(&Delivery) -> DeliveryEvent + Send,
+    ) -> Result<(), StoreError> {
+        let pin = self.platform.loss_gate.pin_servers();
+        for batch in deliveries.chunks(MAX_BATCH_ITEMS) {
+            for stored in self.deliveries.load(batch.iter().map(|delivery| delivery.id).collect()).await? {
+                let is_same =
+                    |read: &Delivery| read.id == stored.id && read.rev == stored.rev && read.state == stored.state;
+                if !batch.iter().any(is_same) && self.decide_transition(&stored, event_for(&stored)).is_ok() {
+                    return Err(StoreError::Unavailable("the delivery changed during the request".into()));
+                }
+            }
+        }
+        let ids = Vec::from_iter(deliveries.iter().map(|delivery| delivery.id.0));
+        pin.confirm(self.deliveries.wait_until_durable_for(&ids)).await
+    }
+
     /// Applies an event to each delivery, skipping those whose state rejects it. Returns the resulting deliveries in
     /// the same order.
     pub(crate) async fn apply_event_to_all(
@@ -26,10 +47,7 @@ impl DeliveryService {
             }
             if transitions.is_empty() {
                 if any_rejected {
-                    // A duplicate gets the same response as the original, so the original's write must be durable
-                    // first.
-                    let ids = Vec::from_iter(deliveries.iter().map(|delivery| delivery.id.0));
-                    self.deliveries.wait_until_durable_for(&ids).await?;
+                    self.confirm_rejections(&deliveries, event_for).await?;
                 }
                 return Ok(deliveries);
             }

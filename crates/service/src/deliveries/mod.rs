@@ -215,9 +215,7 @@ impl DeliveryService {
             let transition = match self.decide_transition(&delivery, event.clone()) {
                 Ok(transition) => transition,
                 Err(error) => {
-                    // A duplicate gets the same response as the original, so the original's write must be durable
-                    // first.
-                    self.deliveries.wait_until_durable_for(&[delivery.id.0]).await?;
+                    self.confirm_rejections(std::slice::from_ref(&delivery), |_| event.clone()).await?;
                     return Ok(TransitionOutcome::Rejected(error, Box::new(delivery)));
                 }
             };

@@ -138,6 +138,7 @@ impl Publisher {
         connection: &mut Option<Box<dyn EventSink>>,
         removed_count: &mut usize,
     ) -> Result<(), TransportError> {
+        let pin = self.platform.loss_gate.pin_servers();
         let (mut batch, is_retry) = (Batch::default(), connection.is_none());
         for kind in &self.kinds {
             self.read_journal(*kind, is_retry, &mut batch).await?;
@@ -157,8 +158,8 @@ impl Publisher {
             if !events.is_empty() {
                 // Never publish a change that a power failure could still undo.
                 match pending.iter().map(EventLocation::delivery_key).collect::<Option<Vec<_>>>() {
-                    Some(ids) => self.deliveries.wait_until_durable_for(&ids).await?,
-                    None => self.deliveries.wait_until_durable().await?,
+                    Some(ids) => pin.confirm(self.deliveries.wait_until_durable_for(&ids)).await?,
+                    None => pin.confirm(self.deliveries.wait_until_durable()).await?,
                 }
                 sink.publish(&events, &mut confirmed_indices).await?;
             }

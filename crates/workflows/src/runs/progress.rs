@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::loss_gate::LossGate;
 use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::Clock;
@@ -91,6 +92,7 @@ impl ActiveRun {
 pub(crate) struct ProgressReader {
     pub inbox: InboxService,
     pub deliveries: Arc<dyn DeliveryStore>,
+    pub loss_gate: Arc<LossGate>,
     pub clock: Arc<dyn Clock>,
     pub policy: PolicySource,
     pub circuits: OpenCircuitsFn,
@@ -193,8 +195,9 @@ impl ProgressReader {
     /// Whether the notification has a record or a tombstone. If it has a record, waits until that is durable.
     pub(crate) async fn notification_exists(&self, owner: &Owner, id: NotificationId) -> Result<bool> {
         let deliveries = &self.deliveries;
+        let pin = self.loss_gate.pin_servers();
         if deliveries.read(owner, id).await?.is_some() {
-            deliveries.wait_until_durable_for(&[id.0]).await?;
+            pin.confirm(deliveries.wait_until_durable_for(&[id.0])).await?;
             return Ok(true);
         }
         Ok(deliveries.get_tombstone(id).await?.is_some())

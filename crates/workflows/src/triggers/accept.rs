@@ -239,11 +239,12 @@ impl Triggers {
         request_fingerprint: &Fingerprint,
     ) -> Result<Option<TriggerOutcome>> {
         let id = arrival.id;
+        let pin = self.loader.loss_gate.pin_servers();
         let Some(stored) = self.trigger_records.load_trigger(&caller.owner(), id).await? else { return Ok(None) };
         if let Err(problem) = caller.check_workflow(&(self.policy)(), &stored.workflow) {
             return Ok(Some(TriggerOutcome::Refused(vec![problem])));
         }
-        self.deliveries.wait_until_durable_for(&[id.0]).await?;
+        pin.confirm(self.deliveries.wait_until_durable_for(&[id.0])).await?;
         let is_same_request = stored.content.target == arrival.target.path()
             && stored.content.fingerprint.request_hash == request_fingerprint.request_hash;
         if is_same_request
