@@ -15,7 +15,7 @@ use belfry_core::ports::deliveries::{
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
-use futures::future::{join_all, try_join_all};
+use futures::future::join_all;
 
 use crate::codec::Result;
 use crate::store::RedisStore;
@@ -107,9 +107,7 @@ impl DeliveryStore for RedisStore {
     }
 
     async fn wait_until_durable_for(&self, ids: &[Key]) -> Result<()> {
-        let shards = BTreeSet::from_iter(ids.iter().map(|id| self.key_names.shard_of(id)));
-        let keys = Vec::from_iter(shards.into_iter().map(|shard| self.key_names.sequence(shard)));
-        try_join_all(keys.iter().map(|key| self.client.wait_durable_at(key))).await.map(drop)
+        self.wait_until_shards_durable(BTreeSet::from_iter(ids.iter().map(|id| self.key_names.shard_of(id)))).await
     }
 
     async fn confirm_profiles(&self, owner: &Owner, recipients: &[&str]) -> Vec<Result<Vec<RedisLoss>>> {

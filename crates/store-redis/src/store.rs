@@ -17,6 +17,7 @@ use belfry_core::store_rules::due::DueSignal;
 use belfry_core::system::SystemTasks;
 use belfry_core::worker::Supervisor;
 use belfry_domain::{DeliveryId, Lane, UnixMs};
+use futures::future::try_join_all;
 use parking_lot::Mutex;
 use redis::Value;
 use thiserror::Error;
@@ -331,6 +332,11 @@ impl RedisStore {
             reply = self.client.try_run(&call.borrowed()).await;
         }
         self.read_shard_reply(request.shard, request.wait_for, reply)
+    }
+
+    pub(super) async fn wait_until_shards_durable(&self, shards: BTreeSet<u16>) -> Result<()> {
+        let keys = Vec::from_iter(shards.into_iter().map(|shard| self.key_names.sequence(shard)));
+        try_join_all(keys.iter().map(|key| self.client.wait_durable_at(key))).await.map(drop)
     }
 
     /// Makes the shard's watermark ready for a call on the servers of `generation`.

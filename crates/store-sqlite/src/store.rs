@@ -421,6 +421,11 @@ impl RecipientStore for SqliteStore {
         self.executor.read(move |reads, _| recipients.iter().map(|id| reads.recipient(&owner, id)).collect()).await
     }
 
+    async fn wait_until_recipients_durable(&self, _: &Owner, _: &[&str]) -> StoreResult<()> {
+        // Without history, whatever depends on the read is written to this file, and reaches the disk after it.
+        if self.logs_changes.load(Ordering::SeqCst) { self.wait_until_durable().await } else { Ok(()) }
+    }
+
     async fn list_recipients(&self, owner: &Owner, after: Option<&str>, limit: u16) -> StoreResult<RecipientPage> {
         let (owner, after) = (owner.clone(), after.map(str::to_owned));
         self.executor.read(move |reads, _| reads.recipients_page(&owner, after.as_deref(), limit)).await

@@ -138,14 +138,46 @@ fn a_long_split_with_ack_is_one_incident_that_is_dated_from_its_start() {
     assert!(alerts.len() < 10, "{alerts:?}");
 }
 
-#[test]
-fn a_run_whose_profile_a_failover_lost_fails_and_can_be_redriven() {
-    let site = Site::start(Topology::Sentinel, Durability::Ack);
-    // Postgres gets no copy of the profile, as if the primary had failed within a second.
+/// Postgres then gets no copy of a profile, as if the primary had failed within a second of its write.
+fn disable_mirror(site: &Site) {
     site.run_sql(
         "CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
          CREATE TRIGGER skip BEFORE INSERT ON belfry_mirror_entries FOR EACH ROW EXECUTE FUNCTION skip()",
     );
+}
+
+#[test]
+fn a_trigger_stores_a_profile_that_only_the_old_primary_had() {
+    let site = Site::start(Topology::Sentinel, Durability::OneReplica);
+    disable_mirror(&site);
+    let trigger_path = "/v1/workflows/offer/trigger";
+    // The very first trigger would be refused during a split anyway.
+    site.post(0, trigger_path, "bob", &trigger("bob"));
+    let primary = site.redis.primaries()[0];
+    let cut = site.split(primary, 0);
+    let isolated_node = &site.nodes[0];
+    let put = isolated_node.request(|client| client.put_json("/v1/recipients/ann", &json!({"email": address("ann")})));
+    assert_eq!(put.unwrap().status, 503);
+    assert_eq!(isolated_node.request(|client| client.get("/v1/recipients/ann")).unwrap().status, 200);
+    // Postgres, which stores triggers, is still reachable.
+    assert_eq!(isolated_node.request(|client| client.post(trigger_path, "ann", &trigger("ann"))).unwrap().status, 503);
+    site.redis.wait_for_failover(primary);
+    cut.heal();
+    site.redis.wait_until_healthy();
+
+    let runs_path =
+        format!("/v1/triggers/{}/runs", site.post(1, trigger_path, "ann", &trigger("ann"))["id"].as_str().unwrap());
+    let run = wait_until("the run ends", TIMEOUT, || {
+        Some(site.get(&runs_path)?["data"][0].clone()).filter(|run| run["ended_at"].is_string())
+    });
+    assert!(site.get("/v1/recipients/ann").is_some(), "{run}");
+    wait_until("the email arrives", TIMEOUT, || (site.sink.received_count("ann") == 1).then_some(()));
+}
+
+#[test]
+fn a_run_whose_profile_a_failover_lost_fails_and_can_be_redriven() {
+    let site = Site::start(Topology::Sentinel, Durability::Ack);
+    disable_mirror(&site);
     let primary = site.redis.primaries()[0];
     let cut = site.split(primary, 0);
     // Bob's step could go to his inbox alone.

@@ -297,6 +297,10 @@ pub trait RecipientStore: Send + Sync + 'static {
     /// one round trip. Returns one result each, in order.
     async fn get_recipients(&self, owner: &Owner, recipients: &[String]) -> Result<Vec<Option<Recipient>>, StoreError>;
 
+    /// Call this before storing anything that depends on a read of these recipients, which may have shown a write that
+    /// is not durable yet.
+    async fn wait_until_recipients_durable(&self, owner: &Owner, recipients: &[&str]) -> Result<(), StoreError>;
+
     /// Returns up to `limit` (at most [`MAX_RECIPIENT_PAGE_SIZE`]) of an owner's recipients, including those without a
     /// profile. A recipient that exists throughout the iteration appears once. A page may be empty and still have a
     /// next cursor. An unknown cursor starts from the beginning.

@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use belfry_core::loss_gate::ServerPin;
 use belfry_core::person::Identity;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile, ProfileSwap, Recipient};
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
+use belfry_core::store_deadline;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::is_guest;
 use belfry_request::fields::FieldProblem;
@@ -49,6 +51,10 @@ impl ProfileWrite {
     #[must_use]
     pub fn has_sequence(&self) -> bool {
         self.patches().any(|patch| patch.sequence.is_some())
+    }
+
+    fn is_empty(&self) -> bool {
+        self.patches().all(ProfilePatch::is_empty)
     }
 
     fn precedes_deletion(&self, profile: &Profile) -> bool {
@@ -153,7 +159,11 @@ impl RecipientService {
             by_id.entry(id.clone()).or_insert_with(empty_write).1.add_patch(patch);
         }
         let (pointers, writes): (Vec<_>, Vec<_>) = by_id.into_values().unzip();
+        let pin = self.platform.loss_gate.pin_servers();
         let bases = self.read_for_merge(owner, &writes).await?;
+        // Because of a stored profile, a write may be dropped as no change, and does not create the recipient.
+        let updates = writes.iter().zip(&bases).filter(|(write, read)| read.stored.is_some() && !write.is_empty());
+        self.confirm_reads(pin, owner, &Vec::from_iter(updates.map(|(write, _)| write.id.as_str()))).await?;
         let mut merges = Vec::new();
         let mut problems = Vec::new();
         for ((pointer, mut write), MergeBase { stored, base }) in pointers.into_iter().zip(writes).zip(bases) {
@@ -191,7 +201,11 @@ impl RecipientService {
     /// `added_at`.
     pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>, added_at: UnixMs) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
+            let pin = self.platform.loss_gate.pin_servers();
             let bases = self.read_for_merge(owner, &writes).await?;
+            // A profile that is missing on a primary that is cut off may exist on its successor.
+            let deleted = writes.iter().zip(&bases).filter(|(write, read)| read.stored.is_none() && !write.is_new);
+            self.confirm_reads(pin, owner, &Vec::from_iter(deleted.map(|(write, _)| write.id.as_str()))).await?;
             let mut attempted = Vec::new();
             let mut swaps = Vec::new();
             for (write, MergeBase { stored, base }) in writes.into_iter().zip(bases) {
@@ -244,6 +258,15 @@ impl RecipientService {
             read.verify()?;
         }
         Ok(recipients)
+    }
+
+    /// Fails unless a failover would keep what was read of these recipients since `pin` was made.
+    async fn confirm_reads(&self, pin: ServerPin<'_>, owner: &Owner, ids: &[&str]) -> Result<()> {
+        if !ids.is_empty() {
+            pin.confirm(self.store.wait_until_recipients_durable(owner, ids)).await?;
+            store_deadline::renew();
+        }
+        Ok(())
     }
 
     /// Returns one result per write, in order. Only a profile's first write with a sequence looks for a deleted one's.

@@ -6,7 +6,7 @@ pub(crate) mod lookups;
 mod script_calls;
 mod token_holders;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use belfry_core::policy::Route;
@@ -154,6 +154,11 @@ impl RecipientStore for RedisStore {
             }
         }
         Ok(results)
+    }
+
+    async fn wait_until_recipients_durable(&self, owner: &Owner, recipients: &[&str]) -> Result<()> {
+        let shard_of = |recipient: &&str| self.key_names.shard_of_digest(&recipient_digest(owner, recipient));
+        self.wait_until_shards_durable(BTreeSet::from_iter(recipients.iter().map(shard_of))).await
     }
 
     async fn list_recipients(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<RecipientPage> {
