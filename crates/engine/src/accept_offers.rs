@@ -19,7 +19,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::health::CallAllowance;
-use crate::leases::LeaseGuard;
+use crate::leases::{LeaseGuard, RequestStart};
 use crate::permits::ClaimPermit;
 use crate::settle::SharedState;
 use crate::{EngineState, attempt, consent};
@@ -69,13 +69,13 @@ impl LocalWorker for EngineState {
         batch: Vec<PlannedNotification>,
     ) -> Result<PendingAccept, Vec<PlannedNotification>> {
         // Read the clock before the store request: this worker's lease must end no later than the store's.
-        let requested_at = self.deps.clock.monotonic();
-        let Some((offer, reservations)) = self.make_offer(&batch, requested_at) else { return Err(batch) };
+        let request_start = RequestStart::now(&self.deps);
+        let Some((offer, reservations)) = self.make_offer(&batch, request_start.at) else { return Err(batch) };
         let (store, tasks, nonce) = (store.clone(), self.deps.tasks.clone(), offer.nonce);
         let accept = async move {
             match store.accept_and_claim(batch, offer).await {
                 Ok(accepted) => {
-                    self.enqueue_granted_claims(accepted.claims, reservations, requested_at);
+                    self.enqueue_granted_claims(accepted.claims, reservations, request_start);
                     Ok(accepted.results)
                 }
                 Err(error) => {
@@ -137,12 +137,12 @@ impl EngineState {
         &self,
         claims: Vec<Option<Box<Claim>>>,
         reservations: Vec<Reservation>,
-        requested_at: MonotonicTime,
+        request_start: RequestStart,
     ) {
         let mut any_granted = false;
         for (claim, Reservation { permit, .. }) in claims.into_iter().zip(reservations) {
             let Some(claim) = claim else { continue };
-            let lease_guard = self.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
+            let lease_guard = self.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, request_start);
             self.accept_offers.lock_granted_claims().push(GrantedClaim { claim, lease_guard, permit });
             any_granted = true;
         }

@@ -15,7 +15,7 @@ use crate::leases::HeldLease;
 const RECHECK_DELAY: Duration = Duration::from_millis(200);
 /// The attempt holds a permit, which the deliveries of healthy shards need.
 const MAX_CHECKS: usize = 2;
-/// Minimum duration of a store failover. Within this time of the claim request, the primary cannot have changed.
+/// Minimum duration of a store failover. An older claim may have been lost in one that this node did not see.
 const MIN_FAILOVER_TIME: Duration = Duration::from_millis(250);
 
 /// Waits until the claim is durable. Returns whether the call may be made; if not, the claim must be released.
@@ -30,6 +30,8 @@ pub(super) async fn wait_until_durable(engine: &EngineState, lease: &HeldLease) 
             durability_result = engine.deps.deliveries.wait_until_durable_for(&ids) => durability_result,
             _ = abort_calls.wait_for(|aborted| *aborted) => return false,
         };
+        // A node that leaves a cut-off primary changes servers without delay, because the failover is already over.
+        may_have_failed_over |= engine.deps.loss_gate.server_generation() != lease.server_generation;
         let still_held = match durability_result {
             Ok(()) if may_have_failed_over => is_claim_still_held(engine, lease).await,
             result => result.map(|()| true),

@@ -16,6 +16,7 @@ use futures::future::OptionFuture;
 
 use crate::batcher::BATCH_LINGER;
 use crate::health::CallAllowance;
+use crate::leases::RequestStart;
 use crate::pages::ClaimLimits;
 use crate::settle::SharedState;
 use crate::{IsolatedAttemptGuard, attempt, consent, pauses, provider_lanes};
@@ -194,7 +195,7 @@ async fn claim_and_start(
     is_isolated: bool,
 ) -> Result<(usize, Option<MonotonicTime>), StoreError> {
     // Read the clock before the store request: this worker's lease must end no later than the store's.
-    let requested_at = engine.deps.clock.monotonic();
+    let request_start = RequestStart::now(&engine.deps);
     let request = ClaimRequest {
         worker: engine.settings.worker_name.clone(),
         nonce: engine.deps.rng.next_u64(),
@@ -220,7 +221,7 @@ async fn claim_and_start(
     let claimed_when = consent::Claimed::AfterWaiting;
     let consent_lookup = consent::load(engine, claims.iter().map(Into::into), claimed_when);
     for claim in claims {
-        let lease_guard = engine.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
+        let lease_guard = engine.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, request_start);
         let lane = &claim.delivery.lane;
         let permit = engine.permits.acquire(lane).with_rate(engine.rate_limiter.reserve(&lane.provider));
         let isolated_guard = is_isolated.then(|| {

@@ -12,12 +12,29 @@ use belfry_core::ports::provider::LeaseGate;
 use belfry_domain::DeliveryId;
 use parking_lot::Mutex;
 
+use crate::EngineDeps;
+
+/// What a worker notes before it requests claims from the store.
+#[derive(Clone, Copy, Default)]
+pub(super) struct RequestStart {
+    pub at: MonotonicTime,
+    pub server_generation: u64,
+}
+
+impl RequestStart {
+    pub(super) fn now(deps: &EngineDeps) -> Self {
+        Self { at: deps.clock.monotonic(), server_generation: deps.loss_gate.server_generation() }
+    }
+}
+
 /// The lease of one held claim.
 pub(super) struct HeldLease {
     pub id: DeliveryId,
     pub token: ClaimToken,
     /// When the claim was requested from the store.
     pub requested_at: MonotonicTime,
+    /// The generation of the store's servers at that time.
+    pub server_generation: u64,
     duration: Duration,
     /// End of the lease, in milliseconds on the monotonic clock.
     valid_until_ms: AtomicU64,
@@ -87,14 +104,15 @@ impl LeaseTable {
         id: DeliveryId,
         token: ClaimToken,
         lease_duration: Duration,
-        requested_at: MonotonicTime,
+        request_start: RequestStart,
     ) -> LeaseGuard {
         let held_lease = Arc::new(HeldLease {
             id,
             token,
-            requested_at,
+            requested_at: request_start.at,
+            server_generation: request_start.server_generation,
             duration: lease_duration,
-            valid_until_ms: AtomicU64::new(to_millis(requested_at + lease_duration)),
+            valid_until_ms: AtomicU64::new(to_millis(request_start.at + lease_duration)),
             is_lost: AtomicBool::new(false),
             clock: self.clock.clone(),
         });

@@ -3,6 +3,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -350,10 +351,15 @@ impl DeliveryStore for FaultyStore {
     }
 
     async fn wait_until_durable(&self) -> Result<(), StoreError> {
-        if matches!(self.world.observations().failover, Failover::Pending) {
+        let pending_outage = match self.world.observations().failover {
+            Failover::Pending { outage } => Some(outage),
+            Failover::Never | Failover::Done { .. } => None,
+        };
+        if let Some(outage) = pending_outage {
             let active_claims = self.inner.list_active_claims(1_000).await?;
             let lost_claims = active_claims.into_iter().map(|claim| (claim.id, claim.token)).collect();
-            let available_at = self.world.sim.now() + Duration::from_millis(500);
+            let available_at = self.world.sim.now() + outage;
+            self.world.observations().server_generation.fetch_add(1, Ordering::SeqCst);
             self.world.observations().failover = Failover::Done { lost_claims, available_at };
         }
         if matches!(self.world.observations().failover, Failover::Done { available_at, .. } if self.world.sim.now() < available_at)

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
+use belfry_core::loss_gate::LossGate;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
@@ -264,10 +265,11 @@ impl SimRun {
         });
         let (receipt_tx, receipt_rx) = mpsc::channel(64);
         let policy = self.policy(node, &receipt_tx);
+        let loss_gate = Arc::new(LossGate::new(self.world.observations().server_generation.clone()));
         let mut deps = EngineDeps {
             format: FormatGate::current(),
             deliveries: self.start_history(faulty_store.clone()),
-            loss_gate: Arc::default(),
+            loss_gate,
             vault: None,
             wake_queue: Arc::default(),
             paces: faulty_store.clone(),

@@ -158,14 +158,15 @@ fn the_lease_expires_after_a_panic_before_the_provider_call() {
 /// successful, although it never received the claim.
 #[test]
 fn no_call_is_made_under_a_claim_lost_in_a_failover() {
-    for seed in 0..20 {
+    for seed in 0..40 {
+        let outage = Duration::from_millis(if seed < 20 { 500 } else { 0 });
         let intents: Vec<Intent> =
             ["receipt", "code"].into_iter().map(|class| intent(class.to_owned(), class)).collect();
         let run = SimRun::new(plan(seed, 2, intents.clone()));
         // Queue every delivery: a claim made at accept is durable with the accept, so only claims from the queue wait
         // for replication.
         run.world.observations().always_queues = true;
-        run.world.observations().failover = Failover::Pending;
+        run.world.observations().failover = Failover::Pending { outage };
         let finished = run.run_to_completion();
         assert_eq!(invariants::violations(&run, &intents, finished), Vec::<String>::new(), "seed {seed}");
         let observed = run.world.observations();

@@ -2,6 +2,7 @@
 //! and how far a delivery had got when a node crashed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
@@ -101,6 +102,7 @@ pub struct Observations {
     /// Classes that only a forced pause stops.
     pub pause_exempt_classes: Vec<String>,
     pub failover: Failover,
+    pub server_generation: Arc<AtomicU64>,
     /// Each node's engine, which claims deliveries at accept.
     pub workers: BTreeMap<NodeId, Weak<dyn LocalWorker>>,
     /// If set, nodes queue every delivery, as those without the worker role do.
@@ -138,8 +140,8 @@ pub enum AcceptFault {
 pub enum Failover {
     #[default]
     Never,
-    /// Happens at the first wait for durability.
-    Pending,
+    /// Happens at the first wait for durability. Without an `outage`, it was over before the node left the old primary.
+    Pending { outage: Duration },
     /// The new primary never received `lost_claims`, and is unavailable until `available_at`.
     Done { lost_claims: Vec<(DeliveryId, ClaimToken)>, available_at: MonotonicTime },
 }

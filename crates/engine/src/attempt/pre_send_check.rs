@@ -170,7 +170,7 @@ mod tests {
     use futures::FutureExt as _;
 
     use super::*;
-    use crate::leases::LeaseTable;
+    use crate::leases::{LeaseTable, RequestStart};
     use belfry_core::ports::StoreError;
     use belfry_core::ports::deliveries::ClaimToken;
     use belfry_core::ports::due::{DueIndex, DueQuery};
@@ -259,7 +259,8 @@ mod tests {
         let clock: Arc<dyn Clock> = Arc::new(FixedClock(now));
         let id = DeliveryId(derive_key(KeyKind::Http, &[b"x"]));
         let leases = LeaseTable::new(clock.clone());
-        let guard = leases.insert(id, ClaimToken { fence: 1, nonce: 1 }, Duration::from_secs(30), Duration::ZERO);
+        let guard =
+            leases.insert(id, ClaimToken { fence: 1, nonce: 1 }, Duration::from_secs(30), RequestStart::default());
         let (lease, checked_pauses) = (guard.lease.clone(), pauses.snapshot().unwrap());
         let admitted_until = Mutex::new(MAX_DATA_AGE);
         SendGate { admitted_until, lease, clock, expires_at: UnixMs(expires_at), quiet_hours, pauses, checked_pauses }
