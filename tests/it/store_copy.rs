@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use belfry::app::copy::{Counts, Event, InUseError, Phase, abandon, copy};
@@ -210,6 +211,31 @@ async fn only_the_latest_copy_can_be_resumed_or_release_its_source() {
         assert!(open_store(from).await.unwrap().holds.active_hold().await.unwrap() > Some(old_hold));
         assert!(!is_usable(to).await);
     }
+}
+
+/// The copy cannot tell whether the new server has its latest writes.
+#[tokio::test]
+async fn a_copy_stops_if_its_target_is_restarted_and_can_be_resumed() {
+    let source = Source::new();
+    let from = source.config("");
+    let redis = RedisServer::start_default();
+    let to = source.config(&format!("store.kind = 'redis'\nstore.redis.url = '{}'", redis.url()));
+    let redis = Mutex::new(redis);
+    let checkpoint_count = AtomicUsize::new(0);
+    let observer = |event| {
+        if event == Event::Checkpoint && checkpoint_count.fetch_add(1, Ordering::Relaxed) == 3 {
+            let mut redis = redis.lock().unwrap();
+            redis.query::<()>(&["SAVE"]);
+            redis.kill();
+            redis.restart();
+        }
+        Ok(())
+    };
+    let error = format!("{:#}", copy(&from, &to, &observer).await.unwrap_err());
+    assert!(error.contains("was restarted or replaced during the copy"), "{error}");
+    assert!(!is_usable(&to).await);
+    copy(&from, &to, &|_| Ok(())).await.unwrap();
+    assert!(is_usable(&to).await);
 }
 
 #[tokio::test]

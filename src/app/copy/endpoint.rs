@@ -28,6 +28,8 @@ pub(super) struct Endpoint {
     /// SQLite has its file lock instead.
     lock: Option<Arc<CopyLock>>,
     renewal: JoinSet<()>,
+    /// The generation of the store's servers when it was opened.
+    server_generation: u64,
 }
 
 pub(super) enum Opened {
@@ -63,7 +65,8 @@ impl Endpoint {
             }
             stores => stores?,
         };
-        let mut endpoint = Self { stores, location, lock: None, renewal: JoinSet::new() };
+        let server_generation = stores.loss_gate.server_generation();
+        let mut endpoint = Self { stores, location, lock: None, renewal: JoinSet::new(), server_generation };
         if let StoreBackend::Redis(store) = &endpoint.stores.backend {
             let lock = match CopyLock::acquire(store.clone(), run_id).await? {
                 LockAttempt::Acquired(lock) => Arc::new(lock),
@@ -85,6 +88,16 @@ impl Endpoint {
     pub async fn ensure_locked(&self) -> Result<(), StoreError> {
         let Some(lock) = &self.lock else { return Ok(()) };
         lock.renew().await
+    }
+
+    /// Fails unless every write since the store was opened is durable. A new primary confirms only those that it has.
+    pub async fn confirm_writes(&self) -> anyhow::Result<()> {
+        self.stores.deliveries.wait_until_durable().await?;
+        self.ensure_locked().await?;
+        if self.stores.loss_gate.server_generation() != self.server_generation {
+            bail!("{} was restarted or replaced during the copy; run the command again", self.location);
+        }
+        Ok(())
     }
 
     pub async fn ensure_no_nodes(&self, config: &Config) -> anyhow::Result<()> {

@@ -97,8 +97,7 @@ impl Run<'_> {
         value: Option<String>,
     ) -> anyhow::Result<()> {
         (self.observer)(Event::Checkpoint)?;
-        endpoint.stores.deliveries.wait_until_durable().await?;
-        endpoint.ensure_locked().await?;
+        endpoint.confirm_writes().await?;
         Ok(endpoint.stores.installation.set_marker(marker, value).await?)
     }
 }
