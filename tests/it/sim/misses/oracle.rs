@@ -7,6 +7,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::misses::Miss;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
+use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{Delivery, NotificationId, State};
 
@@ -70,6 +71,13 @@ fn ended_before_late_report(delivery: &Delivery) -> bool {
         .any(|event| matches!(event, TimelineEvent::Ended { state: StateName::Failed | StateName::Expired }))
 }
 
+/// Whether a call that outlasted its lease was reported with an unknown outcome before the delivery ended.
+fn has_late_unknown_outcome(delivery: &Delivery) -> bool {
+    (delivery.timeline.entries.iter().map(|entry| &entry.event))
+        .take_while(|event| !matches!(event, TimelineEvent::Ended { .. }))
+        .any(|event| matches!(event, TimelineEvent::StaleReport { outcome: OutcomeKind::Unknown, .. }))
+}
+
 pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
     let [delivery] = &record.deliveries[..] else { panic!("the oracle expects one delivery: {record:?}") };
     let observed = world.observations();
@@ -93,7 +101,8 @@ pub fn fate(world: &World, record: &NotificationRecord) -> Fate {
         }
     }
     // An expired lease is not enough, because most of the claims that a crash ends have had no call.
-    if delivery.state == State::Unknown || delivery.has_ended() && delivery.unknown_outcomes > 0 {
+    let has_unknown_outcome = delivery.unknown_outcomes > 0 || has_late_unknown_outcome(delivery);
+    if delivery.state == State::Unknown || delivery.has_ended() && has_unknown_outcome {
         Fate::Unknown
     } else if final_write.is_some_and(|last| last.write.was_interrupted(&world.sim)) {
         Fate::MissedDuringCrash
