@@ -42,12 +42,14 @@ fn play(store: Store, lives: &[Life]) -> Vec<Oracle> {
     let mut players = Vec::from_iter(lives.iter().zip(0..).map(|(life, number)| Player::start(&world, number, life)));
     for (phase, first_step) in PHASES.into_iter().zip((0..).step_by(ACTIONS_PER_PHASE)) {
         world.begin(phase);
+        let began_at = world.now();
         for message in players.iter_mut().flat_map(|player| &mut player.oracle.messages) {
             message.has_expired |= phase == Phase::WeeksLater;
         }
         for step in first_step..first_step + ACTIONS_PER_PHASE {
             players.iter_mut().zip(lives).for_each(|(player, life)| player.act(&world, life.actions[step]));
             settle(&mut world, &mut players, Some(phase));
+            println!("step {step} ended {:#} into the phase {phase:?}", world.now().duration_since(began_at));
         }
         world.stop_holding();
         players.iter().for_each(|player| player.wait_until_delays_start(&world));

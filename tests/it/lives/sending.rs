@@ -67,7 +67,10 @@ impl World {
             Way::Batch => drop(post("/v1/notifications/batch", json!({"items": [with(notification, "key", &**tag)]}))),
             Way::Schedule => {
                 let cron = due_at.strftime("%-M %-H %-d %-m *").to_string();
-                let schedule = json!({"cron": cron, "time_zone": "UTC", "notification": notification});
+                // After a slow phase, the clock jumps further past the slot than `skip` allows.
+                let missed = json!({"policy": "catch_up", "most": 1});
+                let schedule =
+                    json!({"cron": cron, "time_zone": "UTC", "missed": missed, "notification": notification});
                 self.server.put(&format!("/v1/schedules/{tag}"), &schedule);
                 return Creation::Schedule(tag.clone());
             }
