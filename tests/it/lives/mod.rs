@@ -1,5 +1,5 @@
 //! Random lives of two people and their guests, played on a whole node and judged by what its providers receive and its
-//! store still holds. The lives of a run share one node and one calendar. A failing life is shrunk before it is shown.
+//! store still holds. Many lives share one node and one calendar. A failing life is shrunk before it is shown.
 //!
 //! `BELFRY_STORM_SEED` chooses other lives.
 
@@ -20,6 +20,9 @@ use self::player::{Player, parse_address};
 use self::world::{MINUTE, Store, World};
 use crate::nodes::chaos::effective_seed;
 
+/// Every step searches all of a node's notifications, and a phase must take less real time than [`world::WAIT`].
+const MAX_LIVES_PER_NODE: usize = 100;
+
 /// Waits for what can happen now, and judges it. `phase` is `None` once time has passed and nothing is held.
 fn settle(world: &mut World, players: &mut [Player], phase: Option<Phase>) {
     players.iter_mut().for_each(|player| player.wait_for_creations(world, phase.is_none()));
@@ -38,6 +41,10 @@ fn settle(world: &mut World, players: &mut [Player], phase: Option<Phase>) {
 }
 
 fn play(store: Store, lives: &[Life]) -> Vec<Oracle> {
+    lives.chunks(MAX_LIVES_PER_NODE).flat_map(|lives| play_on_one_node(store, lives)).collect()
+}
+
+fn play_on_one_node(store: Store, lives: &[Life]) -> Vec<Oracle> {
     let mut world = World::start(store);
     let mut players = Vec::from_iter(lives.iter().zip(0..).map(|(life, number)| Player::start(&world, number, life)));
     for (phase, first_step) in PHASES.into_iter().zip((0..).step_by(ACTIONS_PER_PHASE)) {
