@@ -81,10 +81,7 @@ export interface Workflow {
   name: string;
   version: string;
   origin: string;
-  /** With the fields that others imply. */
   definition: Definition;
-  /** As it was written. */
-  source: Definition;
   /** Unpublished templates, and invalid expressions that an earlier release accepted. */
   problems?: string[];
   updated_at?: string;

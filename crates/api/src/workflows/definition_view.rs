@@ -1,8 +1,6 @@
 //! Response types for workflow definitions.
 
-use belfry_core::ports::deliveries::Owner;
-use belfry_domain::duration::ConfigDuration;
-use belfry_domain::workflow::{Definition, MAX_WAIT, Workflow};
+use belfry_domain::workflow::{Definition, Workflow};
 use belfry_request::fields::FieldProblem;
 use belfry_request::instant::rfc3339;
 use belfry_workflows::definitions::{CurrentWorkflow, expression_problems};
@@ -11,8 +9,6 @@ use utoipa::ToSchema;
 
 use super::drafts::WorkflowDraftSummary;
 use crate::annotations::closed_sets::json_name;
-use crate::problem::Problem;
-use crate::state::Api;
 
 /// Where a version comes from: the API, the server's workflows folder, an earlier version, or a dry run.
 #[derive(Clone, Copy, Serialize, ToSchema)]
@@ -32,10 +28,8 @@ pub struct WorkflowView {
     pub version: String,
     #[schema(value_type = WorkflowOrigin)]
     pub origin: String,
+    /// The definition as it was stored.
     pub definition: Definition,
-    /// The definition as it was written: without the `class`, `window` and `timeout` that other fields imply.
-    #[schema(value_type = Object, required = false)]
-    pub source: Option<Definition>,
     /// Templates that are not published, and invalid expressions that an earlier release accepted, each with its step.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -70,16 +64,11 @@ impl WorkflowView {
             version: workflow.version.to_string(),
             origin: json_name(origin),
             definition: workflow.definition.clone(),
-            source: Some(workflow.definition.clone()),
             problems: expression_problems(workflow),
             warnings: Vec::new(),
             updated_at: None,
             updated_by: None,
         }
-    }
-
-    pub(super) async fn with_implied_fields(self, api: &Api, owner: &Owner) -> Result<Self, Problem> {
-        Ok(Self { definition: with_implied_fields(api, owner, self.definition).await?, ..self })
     }
 
     pub(super) fn with_warnings(self, warnings: Vec<FieldProblem>) -> Self {
@@ -91,28 +80,4 @@ impl WorkflowView {
         let (updated_at, updated_by) = last_change.map(|change| (rfc3339(change.at), change.by)).unzip();
         Self { updated_at, updated_by, ..Self::new(&workflow, origin) }
     }
-}
-
-/// Adds the `class` that `category` implies, the `window` that `windows` implies and the `timeout` that `until` implies,
-/// because released clients require them. An unknown category is shown as its own class.
-pub(super) async fn with_implied_fields(
-    api: &Api,
-    owner: &Owner,
-    mut definition: Definition,
-) -> Result<Definition, Problem> {
-    if let Some(category) = definition.category.as_ref().filter(|_| definition.class.is_empty()) {
-        let catalog = api.call_store("workflow", api.directory.catalog(owner)).await?;
-        definition.class = catalog.class_of(category).unwrap_or(category).to_owned();
-    }
-    definition.for_each_step_mut(|step| {
-        if let Some(wait) = step.wait_for.as_mut().filter(|wait| wait.timeout.is_empty() && wait.until.is_some()) {
-            wait.timeout = ConfigDuration(MAX_WAIT).to_string();
-        }
-        if let Some(batch) = &mut step.batch
-            && let Some(windows) = &batch.windows
-        {
-            batch.window = windows.first().cloned();
-        }
-    });
-    Ok(definition)
 }

@@ -103,7 +103,7 @@ pub(crate) async fn put(
     } else {
         publish_workflow(&api, &auth, &audit, workflow, Expected::Any).await?
     };
-    Ok((status, Json(view.with_warnings(warnings).with_implied_fields(&api, &owner).await?)))
+    Ok((status, Json(view.with_warnings(warnings))))
 }
 
 /// Get a workflow
@@ -147,7 +147,7 @@ pub(crate) async fn read(
         };
     let mut view = view.ok_or_else(|| if version.is_some() { Problem::not_found() } else { unknown_workflow() })?;
     report_missing_templates(&api, &owner, std::slice::from_mut(&mut view)).await;
-    view.with_implied_fields(&api, &owner).await.map(Json)
+    Ok(Json(view))
 }
 
 /// List workflows
@@ -169,7 +169,7 @@ pub(crate) async fn list(
     let workflows = api.call_store("workflow", api.deps.workflow_definitions.list(&auth.caller.owner())).await?;
     let mut data = Vec::new();
     for workflow in workflows {
-        data.push(WorkflowView::from_current(workflow).with_implied_fields(&api, &auth.caller.owner()).await?);
+        data.push(WorkflowView::from_current(workflow));
         // Each view parses its workflow's expressions.
         tokio::task::yield_now().await;
     }

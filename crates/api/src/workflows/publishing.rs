@@ -166,7 +166,7 @@ pub(crate) async fn publish(
         // A draft that someone has changed in the meantime stays.
         api.call_store("write_workflow", discard).await?.ok();
     }
-    view.with_warnings(warnings).with_implied_fields(&api, &owner).await.map(Json)
+    Ok(Json(view.with_warnings(warnings)))
 }
 
 /// List a workflow's versions

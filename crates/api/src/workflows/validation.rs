@@ -6,14 +6,12 @@ use belfry_accept::templates::LoadedTemplates;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::deliveries::Owner;
-use belfry_domain::workflow::{Definition, Workflow};
+use belfry_domain::workflow::Workflow;
 use belfry_request::fields::FieldProblem;
 use belfry_workflows::definitions::{parse_workflow, reference_problems};
 use belfry_workflows::{template_warnings, unsubscribe_warnings};
-use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::definition_view::with_implied_fields;
 use crate::key_audit::KeyAudit;
 use crate::problem::{Code, Problem};
 use crate::state::Api;
@@ -25,16 +23,9 @@ pub(super) async fn live_workflow(api: &Api, owner: &Owner, name: &str) -> Resul
     Ok(api.call_store("workflow", read).await?.map(|current| current.workflow))
 }
 
-/// Validates a definition for publishing. The live version's `definition`, with its implied fields, is that version.
+/// Validates a definition for publishing.
 pub(super) async fn validate(api: &Api, owner: &Owner, name: &str, document: &Value) -> Result<Workflow, Problem> {
-    let mut source = None;
-    if let Some(live) = live_workflow(api, owner, name).await?
-        && let Ok(submitted) = Definition::deserialize(document)
-        && submitted == with_implied_fields(api, owner, live.definition.clone()).await?
-    {
-        source = serde_json::to_value(&live.definition).ok();
-    }
-    let workflow = parse_workflow(name, source.as_ref().unwrap_or(document)).map_err(Problem::invalid)?;
+    let workflow = parse_workflow(name, document).map_err(Problem::invalid)?;
     let catalog = api.call_store("category", api.directory.catalog(owner)).await?;
     let templates = load_templates(api, owner, &workflow).await?;
     let content = |name: &str| templates.content_check(Some(name), &*api.deps.services.loader.content_check);

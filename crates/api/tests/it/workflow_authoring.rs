@@ -106,7 +106,7 @@ async fn a_draft_is_kept_with_its_problems_then_published_and_rolled_back() {
     }
     for _ in 0..2 {
         let live = author.ok("POST workflows/w/publish", json!({"revision": second, "expected": first})).await;
-        assert_eq!(live["source"], delayed("2h"));
+        assert_eq!(live["definition"], delayed("2h"));
     }
     assert_eq!(author.get("workflows").await["drafts"], json!([]));
     author.ok("POST workflows/w/publish", json!({"version": first, "expected": second})).await;

@@ -89,7 +89,7 @@ pub async fn list(context: &CommandContext, client: &Client) -> anyhow::Result<E
             name,
             origin,
             version,
-            definition.class,
+            if definition.class.is_empty() { "-".to_owned() } else { definition.class },
             definition.category.unwrap_or_else(|| "-".to_owned()),
             steps.join(", "),
         ]
@@ -118,8 +118,7 @@ pub async fn show(context: &CommandContext, client: &Client, args: &ShowArgs) ->
     match context.output.format {
         Format::Json => print_json_text(&response.text)?,
         Format::Table => {
-            let WorkflowView { name, version, origin, definition, source, .. } = response.parse("a workflow")?;
-            let definition = source.unwrap_or(definition);
+            let WorkflowView { name, version, origin, definition, .. } = response.parse("a workflow")?;
             print(&format!("# {name} ({origin}), version {version}\n{}", toml::to_string(&definition)?))?;
         }
     }

@@ -58,15 +58,6 @@ impl Definition {
         flatten(&self.steps, "", &[], &mut flat);
         flat
     }
-
-    /// Visits all steps, including those in arms, in any order.
-    pub fn for_each_step_mut(&mut self, mut visit: impl FnMut(&mut StepDefinition)) {
-        let mut pending = Vec::from_iter(&mut self.steps);
-        while let Some(step) = pending.pop() {
-            visit(step);
-            pending.extend(step.branch.iter_mut().flatten().flat_map(|arm| &mut arm.steps));
-        }
-    }
 }
 
 fn flatten<'d>(steps: &'d [StepDefinition], parent: &str, arms: &[Arm], flat: &mut Vec<FlatStep<'d>>) {

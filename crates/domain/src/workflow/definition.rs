@@ -20,7 +20,7 @@ pub struct Definition {
     pub description: Option<String>,
     /// The class of every `send` step that names neither a class nor a category. Defaults to that of `category`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    #[schema(min_length = 1, max_length = 64, examples("transactional"), required = true)]
+    #[schema(min_length = 1, max_length = 64, examples("transactional"))]
     pub class: String,
     /// The category of every `send` step that names none. It implies its class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -110,7 +110,7 @@ pub struct WaitDefinition {
     pub condition: Option<String>,
     /// Optional with `until`. The wait ends at the earlier of the two.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    #[schema(examples("3d"), required = true)]
+    #[schema(examples("3d"))]
     pub timeout: String,
     /// A template that gives the time at which the wait ends, such as `{{ data.starts_at }}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -232,9 +232,9 @@ pub struct DelayFields {
 #[serde(deny_unknown_fields)]
 #[schema(as = WorkflowBatch)]
 pub struct BatchDefinition {
-    /// A duration, or a time of day or cron expression in the recipient's time zone. With `windows`, it is the first of them.
+    /// A duration, or a time of day or cron expression in the recipient's time zone. `windows` overrides it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(examples("10m", "0 8 * * mon"), nullable = false, required = true)]
+    #[schema(examples("10m", "0 8 * * mon"), nullable = false)]
     pub window: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -294,14 +294,6 @@ pub struct ThrottleDefinition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub on_limit: Option<String>,
-}
-
-impl WindowsDefinition {
-    /// Returns the daily window, or else the weekly one.
-    #[must_use]
-    pub fn first(&self) -> Option<&String> {
-        self.daily.as_ref().or(self.weekly.as_ref())
-    }
 }
 
 impl DelayDefinition {

@@ -45,7 +45,7 @@ pub use timing::{Delay, MAX_TIME_AHEAD, Window, Windows};
 pub use trigger_check::{DataError, PossibleSend, check_trigger};
 pub use url::UrlTemplate;
 pub use validation::{
-    DefinitionError, MAX_BATCH_ITEMS, MAX_EXPRESSION_LENGTH, MAX_KEY_LENGTH, MAX_STEPS, MAX_WAIT, check_workflow_name,
+    DefinitionError, MAX_BATCH_ITEMS, MAX_EXPRESSION_LENGTH, MAX_KEY_LENGTH, MAX_STEPS, check_workflow_name,
 };
 pub use wait::{EVENT_RETRY_PERIOD, WaitStep, WaitTarget, Waiter, parse_event_name};
 

@@ -21,7 +21,7 @@ use crate::zone::Zone;
 /// Includes the steps in arms.
 pub const MAX_STEPS: usize = 50;
 /// Maximum duration in a definition. Version 0.5 could not read a stored definition with a longer one.
-pub const MAX_WAIT: Duration = Duration::from_secs(366 * 24 * 3600);
+pub(super) const MAX_WAIT: Duration = Duration::from_secs(366 * 24 * 3600);
 pub const MAX_BATCH_ITEMS: u16 = 1_000;
 /// Maximum length of a condition or of a key's template, in characters.
 pub const MAX_EXPRESSION_LENGTH: usize = 1_000;
@@ -336,7 +336,7 @@ fn read_window(field: &'static str, text: &str) -> Result<Window, FieldError> {
 fn read_windows(batch: &BatchDefinition, category: Option<&String>) -> Result<Windows, FieldError> {
     let windows = match (&batch.window, &batch.windows) {
         (Some(window), None) => return read_window("batch/window", window).map(Windows::Single),
-        // API responses have both, and the caller may have edited `windows` since.
+        // A stored definition can have both.
         (_, Some(windows)) => windows,
         _ => return Err(("batch", "must have `window` or `windows`".to_owned())),
     };

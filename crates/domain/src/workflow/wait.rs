@@ -25,7 +25,7 @@ pub const EVENT_RETRY_PERIOD: Duration = Duration::from_secs(600);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitStep {
     pub target: WaitTarget,
-    /// [`MAX_WAIT`] if the step has only `until`, which it then does not limit.
+    /// The longest possible wait if the step has only `until`, which it then does not limit.
     pub timeout: Duration,
     /// The template of a time at which the wait ends at the latest.
     pub until: Option<String>,

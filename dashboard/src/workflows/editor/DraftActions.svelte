@@ -113,7 +113,7 @@
 {/snippet}
 
 {#snippet changes()}
-  <ChangeList before={draft.live?.source} after={copy.definition} />
+  <ChangeList before={draft.live?.definition} after={copy.definition} />
   {@render warnings()}
 {/snippet}
 

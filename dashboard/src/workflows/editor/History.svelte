@@ -46,13 +46,13 @@
   }
 
   function edit() {
-    if (compared) draft.copy.edit(compared.source);
+    if (compared) draft.copy.edit(compared.definition);
     toast("The draft now has that version. Undo brings back the earlier draft.");
     onopen();
   }
 </script>
 
-{#snippet content()}{#if compared}<ChangeList before={draft.live?.source} after={compared.source} />{/if}{/snippet}
+{#snippet content()}{#if compared}<ChangeList before={draft.live?.definition} after={compared.definition} />{/if}{/snippet}
 
 <Load from={() => listVersions(draft.name)}>
   {#snippet children(rows: Version[])}
@@ -86,5 +86,5 @@
     <h2>Version {shortVersion(compared.version)}</h2>
     <Button onclick={edit}>Edit this version</Button>
   </div>
-  <Changes before={draft.live?.source} after={compared.source} />
+  <Changes before={draft.live?.definition} after={compared.definition} />
 {/if}

@@ -112,7 +112,7 @@
 
 <div class="workspace" data-view={view}>
   {#if view === "JSON"}<JsonView {copy} />
-  {:else if view === "Changes"}<Changes before={draft.live?.source} after={copy.definition} />
+  {:else if view === "Changes"}<Changes before={draft.live?.definition} after={copy.definition} />
   {:else if view === "History"}<History {draft} onopen={() => (view = "Edit")} />
   {:else if view === "API call"}<WorkflowCall name={draft.name} hasChanges={draft.differsFromLive} />
   {:else if !copy.isDrawable}

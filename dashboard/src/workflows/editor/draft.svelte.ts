@@ -37,7 +37,7 @@ export class WorkflowDraft {
     !isEqual(this.copy.definition, this.#saved) || (!!this.stored && (this.stored.based_on ?? null) !== this.#basedOn),
   );
   readonly isDirty = $derived(this.isUnsaved || !!this.copy.invalidJson);
-  readonly differsFromLive = $derived(!isEqual(this.copy.definition, this.live?.source));
+  readonly differsFromLive = $derived(!isEqual(this.copy.definition, this.live?.definition));
   readonly warnings = $derived.by(() => {
     const { stored } = this;
     return stored?.warnings?.map((warning) => locateProblem(stored.definition, warning)) ?? [];
@@ -166,7 +166,7 @@ export class WorkflowDraft {
       // Someone published or discarded the draft.
       this.stored = undefined;
       if (this.live && this.live.version !== this.#basedOn)
-        this.conflict = { base: this.#saved, theirs: this.live.source, source: this.live };
+        this.conflict = { base: this.#saved, theirs: this.live.definition, source: this.live };
       else this.#continueFrom(undefined);
     }
     if (!this.conflict) await this.#compareWithLive();
@@ -182,12 +182,12 @@ export class WorkflowDraft {
       return;
     }
     const base = this.#basedOn ? await api.readWorkflow(this.name, this.#basedOn, { owner: this.owner }) : undefined;
-    this.conflict = { base: base?.source, theirs: live.source, source: live };
+    this.conflict = { base: base?.definition, theirs: live.definition, source: live };
   }
 
   #continueFrom(stored: api.Draft | undefined): void {
     this.stored = stored;
-    this.#saved = stored?.definition ?? this.live?.source ?? EMPTY_WORKFLOW;
+    this.#saved = stored?.definition ?? this.live?.definition ?? EMPTY_WORKFLOW;
     this.#basedOn = (stored ? stored.based_on : this.live?.version) ?? null;
     const problems = stored?.problems.map((problem) => locateProblem(stored.definition, problem)) ?? [];
     // That a new workflow has no steps yet is no mistake.
