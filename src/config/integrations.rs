@@ -165,7 +165,7 @@ impl IntegrationsConfig {
 
     /// Converts to the runtime rules. Invalid settings were already rejected when the configuration was loaded.
     #[must_use]
-    pub fn to_settings(&self, legacy_email_format: bool) -> IntegrationSettings {
+    pub fn to_settings(&self) -> IntegrationSettings {
         let Self { smtp, apprise, alerts, targets, .. } = self;
         let to_target = |config: &TargetConfig| IntegrationTarget {
             tenant: config.tenant.clone(),
@@ -177,7 +177,6 @@ impl IntegrationsConfig {
                 class: smtp.class.clone(),
                 require_key: smtp.require_key,
                 keep_headers: smtp.keep_headers,
-                legacy_format: legacy_email_format,
                 tls: smtp.tls_config().unwrap_or_default(),
                 command_timeout: smtp.command_timeout.0,
                 message_timeout: smtp.message_timeout.0,
@@ -221,9 +220,6 @@ pub(super) fn validate(config: &Config) -> Vec<(String, String)> {
             );
         }
         _ => smtp.tls_config().err().into_iter().for_each(|(key, message)| report(&format!("smtp.{key}"), message)),
-    }
-    if smtp.enabled && smtp.keep_headers && config.engine.legacy_email_format {
-        report("smtp.keep_headers", "cannot be used together with engine.legacy_email_format");
     }
     if smtp.max_connections == 0 {
         report("smtp.max_connections", "must be at least 1");

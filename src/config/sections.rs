@@ -92,7 +92,6 @@ pub struct EngineConfig {
     pub poll_interval: ConfigDuration,
     pub purge_interval: ConfigDuration,
     pub shutdown_grace: ConfigDuration,
-    pub legacy_email_format: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]

@@ -100,7 +100,7 @@ pub(super) fn plan_notification(
     let last_expiry = deliveries.iter().map(|delivery| delivery.expires_at).max();
     let expires_at = last_expiry.unwrap_or_else(|| submission.effective_expiry(now));
     let requested_expires_at = submission.extension_limit(now);
-    let message_id_version = message_id_version(&submission, context.policy);
+    let message_id_version = message_id_version(&submission);
     let recipient = submission.inputs.to.recipient.clone();
     if let Some(people) = &mut submission.inputs.people {
         people.conceal_actors();
@@ -157,9 +157,9 @@ pub(super) fn plan_notification(
 }
 
 /// Chooses how Message-IDs are derived. A notification without email gets the default, which takes no space in a store.
-fn message_id_version(submission: &Submission<'_>, policy: &Policy) -> MessageIdVersion {
+fn message_id_version(submission: &Submission<'_>) -> MessageIdVersion {
     let has_email = submission.slots.iter().any(|slot| slot.channel == ChannelKind::Email);
-    if !has_email || policy.legacy_email_format {
+    if !has_email {
         MessageIdVersion::V1
     } else if submission.inputs.code.is_some() {
         MessageIdVersion::V2LoginCode

@@ -142,7 +142,7 @@ fn a_url_in_a_variable_may_hold_a_password_which_is_never_displayed() {
     {
         assert_eq!(password.as_ref().unwrap().expose_secret(), PASSWORD);
     }
-    assert_eq!(config.integrations.to_settings(false).targets["ops"].entries.len(), 2);
+    assert_eq!(config.integrations.to_settings().targets["ops"].entries.len(), 2);
     let settings = config.effective_settings();
     assert!(!format!("{config:?} {settings:?} {:?}", config.warnings()).contains("hunter2"));
     let password_setting = settings.iter().find(|setting| setting.key == "store.redis.password").unwrap();

@@ -31,8 +31,6 @@ pub struct SmtpRules {
     pub require_key: bool,
     /// Whether every copy has the email's own To, Cc, Sender and Message-ID.
     pub keep_headers: bool,
-    /// Same as [`super::Policy::legacy_email_format`].
-    pub legacy_format: bool,
     /// If set, clients must issue STARTTLS before anything else is accepted.
     pub tls: Option<Arc<rustls::ServerConfig>>,
     pub command_timeout: Duration,

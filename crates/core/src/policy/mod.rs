@@ -87,8 +87,6 @@ pub struct Policy {
     pub regions: regions::Regions,
     /// How long a record is retained after it ends.
     pub record_retention: Duration,
-    /// Whether accepted email is limited to the format that version 0.1 nodes would send identically.
-    pub legacy_email_format: bool,
     /// The senders that brands may use.
     pub senders: AllowedSenders,
     pub has_sinks: bool,

@@ -64,9 +64,9 @@ pub fn parse_email(
     let header_block = header_decoding::to_utf8(raw, message.root_part(), body::charset_label(&message));
     let decoded_headers = mime::parse(&header_block).ok_or("the message's header cannot be parsed")?;
     let EmailContent { fields: mut content, fingerprint_json, rejection } =
-        content::extract(raw, &message, decoded_headers.subject().unwrap_or_default(), rules)?;
+        content::extract(raw, &message, decoded_headers.subject().unwrap_or_default())?;
     content.extend(sender_fields(&decoded_headers));
-    content.extend(preserved_headers::collect(&message, rules));
+    content.extend(preserved_headers::collect(&message));
     let to_addressee = |email: &String| {
         let mut visible_addresses =
             [decoded_headers.to(), decoded_headers.cc(), decoded_headers.bcc()].into_iter().flat_map(header_addresses);

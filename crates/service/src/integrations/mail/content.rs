@@ -6,7 +6,6 @@
 //! parser cannot read at all.
 
 use belfry_core::message::mail::{MAX_ALTERNATIVES, alternative_type_error};
-use belfry_core::policy::integrations::SmtpRules;
 use belfry_templates::MAX_BODY_BYTES;
 use mail_parser::{Message, MessagePart, MimeHeaders as _, PartType};
 use serde_json::{Map, Value, json};
@@ -32,12 +31,7 @@ pub(super) struct EmailContent {
 ///
 /// # Errors
 /// Why the email is rejected.
-pub(super) fn extract(
-    raw: &[u8],
-    message: &Message<'_>,
-    subject: &str,
-    rules: &SmtpRules,
-) -> Result<EmailContent, &'static str> {
+pub(super) fn extract(raw: &[u8], message: &Message<'_>, subject: &str) -> Result<EmailContent, &'static str> {
     check_parts_can_be_rebuilt(message)?;
     let intact_subject =
         |subject: &str| Some(to_single_line(subject)).filter(|text| !text.contains(char::REPLACEMENT_CHARACTER));
@@ -65,11 +59,10 @@ pub(super) fn extract(
 
     let files =
         fingerprint_fields.get_mut("attachments").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default();
-    let mut images = InlineImages::new(&body.html, rules);
+    let mut images = InlineImages::new(&body.html);
     let (mut attachments, mut alternatives) = (Vec::new(), Vec::new());
     for ((id, part), mut file) in parts.into_iter().zip(files) {
-        let may_be_alternative =
-            !rules.legacy_format && alternatives.len() < MAX_ALTERNATIVES && is_alternative(message, id, part);
+        let may_be_alternative = alternatives.len() < MAX_ALTERNATIVES && is_alternative(message, id, part);
         if may_be_alternative && let Some(alternative) = to_alternative(raw, part) {
             alternatives.push(alternative);
             continue;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use belfry_core::message::mail::is_content_id;
-use belfry_core::policy::integrations::SmtpRules;
 use belfry_domain::{hex, sha256};
 use percent_encoding::percent_decode_str;
 
@@ -17,18 +16,11 @@ pub(super) struct InlineImages<'h> {
     seen_ids: BTreeSet<String>,
     /// References to rewrite, each with its new id, because the part is sent with a different Content-ID.
     replacements: Vec<(Range<usize>, String)>,
-    legacy_format: bool,
 }
 
 impl<'h> InlineImages<'h> {
-    pub(super) fn new(html: &'h str, rules: &SmtpRules) -> Self {
-        Self {
-            html,
-            references: find_references(html),
-            seen_ids: BTreeSet::new(),
-            replacements: Vec::new(),
-            legacy_format: rules.legacy_format,
-        }
+    pub(super) fn new(html: &'h str) -> Self {
+        Self { html, references: find_references(html), seen_ids: BTreeSet::new(), replacements: Vec::new() }
     }
 
     /// Returns the Content-ID with which to send a part that came with `id`. Returns `None` if the HTML does not
@@ -39,8 +31,7 @@ impl<'h> InlineImages<'h> {
         if !is_referenced || !self.seen_ids.insert(id.to_owned()) {
             return None;
         }
-        let is_legacy_id = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_@+".contains(&byte));
-        if is_content_id(id) && (is_legacy_id || !self.legacy_format) {
+        if is_content_id(id) {
             return Some(id.to_owned());
         }
         let replacement = format!("{}@belfry", hex(&sha256(id)[..12]));

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use belfry_core::message::mail::{
     MAX_HEADER_VALUE_LEN, MAX_HEADERS, MAX_RAW_HEADERS, header_error, is_repeatable_header,
 };
-use belfry_core::policy::integrations::SmtpRules;
 use mail_parser::Message;
 use serde_json::{Map, Value, json};
 
@@ -31,7 +30,7 @@ const BLIND_RECIPIENT_WORDS: [&str; 2] = ["bcc", "rcpt"];
 
 /// Returns the `headers` content field, and `raw_headers` if a header is repeated or already encoded. Headers that a
 /// request may not set are dropped.
-pub(super) fn collect(message: &Message<'_>, rules: &SmtpRules) -> Map<String, Value> {
+pub(super) fn collect(message: &Message<'_>) -> Map<String, Value> {
     let (mut headers, mut raw_headers, mut seen_names) = (Map::new(), Vec::new(), BTreeSet::new());
     for (name, value) in message.headers_raw() {
         let lowercase_name = name.to_lowercase();
@@ -50,10 +49,10 @@ pub(super) fn collect(message: &Message<'_>, rules: &SmtpRules) -> Map<String, V
             continue;
         }
         let is_repeated = !seen_names.insert(lowercase_name);
-        if is_repeated && (rules.legacy_format || !is_repeatable_header(name)) {
+        if is_repeated && !is_repeatable_header(name) {
             continue;
         }
-        if is_repeated || (value.contains("=?") && !rules.legacy_format) {
+        if is_repeated || value.contains("=?") {
             raw_headers.push(json!({"name": name, "value": value}));
         } else {
             headers.insert(name.to_owned(), value.into());

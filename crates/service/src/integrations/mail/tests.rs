@@ -223,18 +223,6 @@ fn encoded_and_repeated_headers_are_forwarded_verbatim() {
 }
 
 #[test]
-fn the_legacy_format_uses_no_newer_field_and_has_the_same_fingerprint() {
-    let rules = SmtpRules { legacy_format: true, ..SmtpRules::default() };
-    let raw = format!("{REPEATED_AND_ENCODED_HEADERS}{}", multipart("alternative", &INVITATION_PARTS));
-    let legacy_message = try_parse(raw.as_bytes(), &rules).unwrap();
-    assert_eq!(["alternatives", "raw_headers"].map(|field| legacy_message.content.get(field)), [None::<&Value>; 2]);
-    assert_eq!(legacy_message.content["attachments"][1]["filename"], "part-2.ics");
-    assert_eq!(legacy_message.fingerprint_json, parse(raw).fingerprint_json);
-    let image_message = try_parse(email_with_image("<img src=cid:a/b>", "a/b").as_bytes(), &rules).unwrap();
-    assert!(image_message.content["attachments"][0]["cid"].as_str().unwrap().ends_with("@belfry"));
-}
-
-#[test]
 fn quoted_display_name_containing_a_comma_is_not_split() {
     let from = "\"a@x.example, Two\" <b@x.example>";
     assert_eq!(parse(format!("From: {from}\r\n\r\nt")).content["from"], from);
