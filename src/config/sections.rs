@@ -112,7 +112,6 @@ pub struct TemplatesConfig {
 #[serde(deny_unknown_fields)]
 pub struct WorkflowsConfig {
     pub path: PathBuf,
-    pub throttle_after_urgent: ConfigDuration,
 }
 
 /// Settings for links in messages to the recipient's unsubscribe and preference pages.

@@ -92,7 +92,6 @@ impl UnusedSettings<'_> {
 
     fn check_features(&mut self) {
         let config = self.config;
-        self.note("workflows", &["throttle_after_urgent"], "it is accepted only for older configuration files");
         if config.traces.endpoint.is_none() {
             let keys = ["sample", "service", "headers", "headers_file", "ca", "ca_file"];
             self.note("traces", &keys, "traces.endpoint is not set");

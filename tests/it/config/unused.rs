@@ -49,7 +49,6 @@ fn a_setting_that_another_replaces_is_reported() {
     let dir = ConfigDir::new();
     let email = format!("{SMTP}channels.email.providers = ['main']\n");
     for (text, key) in [
-        ("workflows.throttle_after_urgent = '1s'".to_owned(), "workflows.throttle_after_urgent"),
         ("region.foreign_events = 'skip'".to_owned(), "region.foreign_events"),
         (format!("{email}channels.email.slow_after = '1s'"), "channels.email.slow_after"),
         (
