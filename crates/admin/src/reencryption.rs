@@ -35,8 +35,6 @@ const MAX_HEARTBEAT_AGE: Duration = Duration::from_secs(30);
 pub struct Options {
     /// Only count.
     pub dry_run: bool,
-    /// Store snapshots unencrypted, as versions 0.1 and 0.2 need.
-    pub unencrypted_snapshots: bool,
     /// Delete the records of this key that cannot be decrypted.
     pub delete_unreadable: Option<KeyId>,
 }
@@ -97,7 +95,7 @@ impl Reencryptor {
     /// Processes one page. The inner error says why a running node could not read the result; nothing has changed then.
     pub async fn run_page(&self, options: Options, cursor: Cursor) -> Result<std::result::Result<Page, String>> {
         if !options.dry_run
-            && let Some(problem) = self.find_unprepared_node(options).await?
+            && let Some(problem) = self.find_unprepared_node().await?
         {
             return Ok(Err(problem));
         }
@@ -127,10 +125,7 @@ impl Reencryptor {
         if entry.id == PairedDatabase::key().as_bytes() {
             return Ok(Outcome::Ignored);
         }
-        let is_up_to_date = match collection {
-            Collection::Snapshots if options.unencrypted_snapshots => is_unencrypted(&entry.stamp),
-            _ => !self.vault.is_from_other_key(&entry.stamp),
-        };
+        let is_up_to_date = !self.vault.is_from_other_key(&entry.stamp);
         // Only the whole document tells a change index from a record whose key is missing.
         let may_be_index = collection == Collection::Documents && self.vault.missing_key(&entry.stamp).is_some();
         if is_up_to_date || options.dry_run && !may_be_index {
@@ -143,7 +138,7 @@ impl Reencryptor {
         if options.dry_run || version_stamp(&stored.body) != version_stamp(&entry.stamp) {
             return Ok(Outcome::Unchanged);
         }
-        let (value, outcome) = match self.convert(collection, &entry.id, stored, options) {
+        let (value, outcome) = match self.convert(collection, &entry.id, stored) {
             Ok(value) => (value, Outcome::Rewritten),
             Err(_) if options.delete_unreadable.is_some_and(|key| key_of(entry) == Some(key)) => {
                 (RawValue::default(), Outcome::Deleted)
@@ -169,17 +164,17 @@ impl Reencryptor {
         })
     }
 
-    fn convert(&self, collection: Collection, id: &[u8], stored: RawValue, options: Options) -> Result<RawValue> {
+    fn convert(&self, collection: Collection, id: &[u8], stored: RawValue) -> Result<RawValue> {
         if collection != Collection::Snapshots {
             return self.vault.reencrypt(&stored.body).map(RawValue::from);
         }
         let version = String::from_utf8_lossy(id);
         let snapshot = self.vault.open_snapshot(&version, stored)?;
-        if options.unencrypted_snapshots { Ok(snapshot) } else { self.vault.seal_snapshot(&version, &snapshot) }
+        self.vault.seal_snapshot(&version, &snapshot)
     }
 
-    /// Describes a running node that has another first key, which its heartbeat shows, or too old a version.
-    async fn find_unprepared_node(&self, options: Options) -> Result<Option<String>> {
+    /// Describes a running node that has another first key, which its heartbeat shows.
+    async fn find_unprepared_node(&self) -> Result<Option<String>> {
         let keys = heartbeat_keys(&self.vault).await?;
         let stamps = self.vault.documents.get_documents(keys.clone(), DocumentPart::Stamp).await;
         for (heartbeat, stamp) in self.vault.get_each::<Heartbeat>(keys).await.into_iter().zip(stamps) {
@@ -191,17 +186,11 @@ impl Reencryptor {
                 )));
             }
             let is_running = |heartbeat: &Heartbeat| self.clock.now().since(heartbeat.at) <= MAX_HEARTBEAT_AGE;
-            let Some(Heartbeat { node, version, .. }) = heartbeat?.filter(is_running) else { continue };
+            let Some(Heartbeat { node, .. }) = heartbeat?.filter(is_running) else { continue };
             if self.vault.is_from_other_key(&stamp) {
                 return Ok(Some(format!(
                     "Node {node} encrypts with another key. Restart every node with the same first line in \
                      encryption.keys_file. If that node has stopped, try again in a minute."
-                )));
-            }
-            if !options.unencrypted_snapshots && ["0.1.", "0.2."].iter().any(|prefix| version.starts_with(prefix)) {
-                return Ok(Some(format!(
-                    "Node {node} runs a version before 0.3, which cannot read encrypted template snapshots. Upgrade \
-                     it, or pass --unencrypted-snapshots."
                 )));
             }
         }

@@ -58,7 +58,6 @@ impl Scanner {
             Self::Api(client) => {
                 let body = json!({
                     "dry_run": options.dry_run,
-                    "unencrypted_snapshots": options.unencrypted_snapshots,
                     "delete_unreadable": options.delete_unreadable.map(|key| key.to_string()),
                     "cursor": cursor,
                 });

@@ -50,9 +50,6 @@ pub struct ReencryptArgs {
     /// Only count the records that need each key
     #[arg(long)]
     dry_run: bool,
-    /// Store template snapshots unencrypted, as versions before 0.3 need
-    #[arg(long)]
-    unencrypted_snapshots: bool,
     /// Permanently delete the records of this lost key that cannot be decrypted
     #[arg(long, value_name = "KEY_ID", requires = "yes", conflicts_with = "dry_run")]
     delete_unreadable: Option<KeyId>,
@@ -75,11 +72,7 @@ pub async fn run(context: &ServerContext, command: &StoreCommand) -> anyhow::Res
 
 async fn run_reencrypt(context: &ServerContext, args: &ReencryptArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
-    let options = Options {
-        dry_run: args.dry_run,
-        unencrypted_snapshots: args.unencrypted_snapshots,
-        delete_unreadable: args.delete_unreadable,
-    };
+    let options = Options { dry_run: args.dry_run, delete_unreadable: args.delete_unreadable };
     let usage = match StoreAccess::open(&config, &args.server, "this command must run").await? {
         StoreAccess::Api(client) => {
             let scanner = Scanner::Api(client.retrying());

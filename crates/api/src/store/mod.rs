@@ -22,8 +22,6 @@ request! {
     struct Reencrypt {
         /// Only count the records that need each key.
         dry_run: Option<bool> = boolean(),
-        /// Store template snapshots unencrypted, as versions before 0.3 need.
-        unencrypted_snapshots: Option<bool> = boolean(),
         /// The id of a lost key. Its records that cannot be decrypted are deleted permanently.
         delete_unreadable: Option<KeyId> = string(str::parse::<KeyId>).doc_pattern("^[0-9a-f]{8}$"),
         /// The `next_cursor` of the previous response.
@@ -100,11 +98,7 @@ pub(crate) async fn reencrypt(
         return Err(Problem::new(Code::Forbidden, detail));
     }
     let body = api.parse_fields(request, |body: Reencrypt, _| Some(body)).await?;
-    let options = Options {
-        dry_run: body.dry_run.unwrap_or(false),
-        unencrypted_snapshots: body.unencrypted_snapshots.unwrap_or(false),
-        delete_unreadable: body.delete_unreadable,
-    };
+    let options = Options { dry_run: body.dry_run.unwrap_or(false), delete_unreadable: body.delete_unreadable };
     let reencryptor = &api.deps.reencryptor;
     let page = api.call_store("reencrypt", reencryptor.run_page(options, body.cursor.unwrap_or_default())).await?;
     let page = page.map_err(|problem| Problem::new(Code::InvalidState, problem))?;
