@@ -152,19 +152,17 @@ impl PreferenceAccess {
     pub async fn update(&self, api: &Api, body: &Node<'_>, extra_fields: &[&str]) -> Result<(), Problem> {
         let catalog = self.catalog_for_writing(api).await?;
         let fields = [PreferencesRequest::field_names(), extra_fields].concat();
-        let PreferencesPatch { mut settings, screen } = Problems::collect(|problems| {
+        let PreferencesPatch { settings, screen } = Problems::collect(|problems| {
             Some(PreferencesRequest::read_known(body, &fields, problems)?.validate_patch(&catalog, problems))
         })
         .map_err(Problem::invalid)?;
         let workspace = self.scope.workspace.as_deref();
-        // The screens of version 0.4 have a token, and send neither `row_only` nor `class_enabled`.
-        if screen.is_none() && self.key_id.is_some() {
+        if screen.classes.is_empty() && screen.switches.is_empty() {
             let edit = |preferences: &mut Preferences| preferences.edit(workspace, |level| settings.merge_into(level));
             return self.store(api, edit).await.map(drop);
         }
         let snapshot = api.call_store("preferences", api.deps.preferences.snapshot(&self.scope)).await?;
         let rows = api.call_store("preferences", api.deps.preferences.effective(&snapshot)).await?;
-        let screen = screen.unwrap_or_else(|| settings.take_screen_changes(&snapshot, &rows));
         let edit = |preferences: &mut Preferences| {
             preferences.edit(workspace, |level| settings.merge_into(level));
             snapshot.apply(preferences, &rows, &screen);

@@ -78,11 +78,6 @@ pub async fn put(
 ///
 /// A class's setting under `categories` covers its categories. A screen uses `row_only` for its switches, and
 /// `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns the class off.
-///
-/// A token's request with neither field is read as one from a screen of version 0.4. Channels under `categories` then
-/// count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers its categories,
-/// unless the class has messages of its own and the channel is in its `channels_in_use`. Send `"row_only": {}` to have
-/// the request read like any other.
 #[utoipa::path(
     patch,
     path = "/v1/preferences/{id}",

@@ -33,8 +33,8 @@ pub struct PreferencesView {
     pub every: Switches,
     /// By category or class. It also shows the values in `row_only`.
     pub categories: BTreeMap<String, Switches>,
-    /// The settings in `categories` that apply to their own row only. Absent before version 0.5.
-    #[schema(value_type = BTreeMap<String, RowOnlyRequest>, required = false)]
+    /// The settings in `categories` that apply to their own row only.
+    #[schema(value_type = BTreeMap<String, RowOnlyRequest>)]
     pub row_only: BTreeMap<String, RowOnlyView>,
     #[schema(value_type = BTreeMap<String, closed_sets::Frequency>)]
     pub frequency: BTreeMap<String, Frequency>,

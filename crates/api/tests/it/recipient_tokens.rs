@@ -179,8 +179,7 @@ async fn a_token_changes_single_preferences_but_not_those_of_a_required_class() 
     let change = json!({"categories": {"marketing": {"email": false}, "receipt": {"push": false}}});
     let saved_preferences = call_operation(&app, &token, "PATCH /v1/preferences/ann", change).await.json();
     let receipt = json!({"email": false, "apns": false, "fcm": false, "web_push": false});
-    // Email was the last switch of its class.
-    let marketing = json!({"all": false, "email": false});
+    let marketing = json!({"email": false});
     assert_eq!(saved_preferences["categories"], json!({"marketing": marketing, "receipt": receipt}));
     assert_eq!(saved_preferences["every"], json!({"sms": false}));
     assert_eq!(app.get("/v1/preferences/ann").await.json()["changed_by"], "recipient");

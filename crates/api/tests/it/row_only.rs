@@ -45,44 +45,15 @@ async fn a_key_and_a_token_store_the_same() {
 }
 
 #[tokio::test]
-async fn a_token_differs_only_on_a_switch_of_a_class_that_is_sent_itself_and_get_shows_that() {
-    for (sent, channel, is_same) in [
-        (None, "email", true),
-        (Some("mentions"), "email", true),
-        (Some("marketing"), "chat", true),
-        (Some("marketing"), "email", false),
-    ] {
-        let tracker = Tracker::new().await;
-        if let Some(category) = sent {
-            tracker.ok("POST /v1/notifications", message("north", category)).await;
-        }
-        let mut shown = Vec::new();
-        for bearer in [tracker.app.api_key.clone(), token(&tracker).await] {
-            tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
-            patch_as(&tracker, &bearer, &json!({"categories": {"marketing": {channel: false}}})).await;
-            let preferences = tracker.app.get("/v1/preferences/ann").await.json();
-            shown.push(json!([preferences["categories"], preferences["row_only"]]));
-        }
-        assert_eq!(shown[0] == shown[1], is_same, "{sent:?} {channel}: {shown:?}");
-        assert_eq!(tracker.received().await.is_empty(), is_same && channel == "email", "{sent:?} {channel}");
-    }
-}
-
-#[tokio::test]
-async fn the_requests_of_a_0_4_screen_change_one_row_if_the_class_has_one() {
+async fn an_opt_out_from_a_class_that_is_sent_itself_covers_its_categories_with_every_credential() {
     let tracker = Tracker::new().await;
     tracker.ok("POST /v1/notifications", message("north", "marketing")).await;
-    let token = token(&tracker).await;
-    let email = |is_on: bool| json!({"categories": {"marketing": {"email": is_on}}});
-    for (body, expected) in [
-        (email(false), [false, true]),
-        (email(true), [true, true]),
-        (json!({"categories": {"mentions": {"email": true}}}), [true, true]),
-        (json!({"categories": {"marketing": {"all": false}}}), [false, false]),
-        (json!({"unset": [{"category": "marketing", "channel": "all"}]}), [true, true]),
-        (json!({"categories": {"marketing": {"email": false}}, "row_only": {}}), [false, false]),
-    ] {
-        assert_eq!(emails(&patch_as(&tracker, &token, &body).await), expected, "{body}");
+    for bearer in [tracker.app.api_key.clone(), token(&tracker).await] {
+        tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
+        let preferences = patch_as(&tracker, &bearer, &json!({"categories": {"marketing": {"email": false}}})).await;
+        assert_eq!(emails(&preferences), [false, false]);
+        assert_eq!(preferences["row_only"], json!({}));
+        assert_eq!(tracker.received().await, [""; 0]);
     }
 }
 

@@ -17,8 +17,6 @@ pub struct EffectivePreference {
     pub required: bool,
     /// Whether a screen lists it by default.
     pub is_in_use: bool,
-    /// Like `is_in_use`, but false for a class that is listed only because no message has been recorded yet.
-    pub is_known_in_use: bool,
     /// Set for a class that a screen can turn off or on as a whole.
     pub is_class_enabled: Option<bool>,
     /// Whether each channel is enabled. Covers the class's own channels and `channels_in_use`.
@@ -60,7 +58,6 @@ impl PreferenceService {
                     category: name.to_owned(),
                     required: class.required,
                     is_in_use: is_known_in_use || usage.is_empty(),
-                    is_known_in_use,
                     channels: channels.map(|channel| (*channel, rules.decide(*channel).is_on)).collect(),
                     channels_in_use,
                     is_class_enabled: snapshot.is_class_enabled(name),

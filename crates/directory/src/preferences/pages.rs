@@ -14,7 +14,7 @@ use belfry_domain::preferences::{Preferences, Settings};
 use belfry_domain::quiet_hours::OwnQuietHours;
 use belfry_domain::suppression::SuppressionKind;
 
-use super::refusals::{ClassChange, ScreenChanges};
+use super::refusals::ScreenChanges;
 use super::request::check_frequency;
 use super::snapshot::Snapshot;
 use super::{ChangeOutcome, PreferenceScope, PreferenceService, Result};
@@ -366,11 +366,7 @@ impl PreferenceService {
 
     async fn save_switches(&self, snapshot: &Snapshot<'_>, changes: &SubmittedChoices) -> Result<ChangeOutcome> {
         let rows = self.effective(snapshot).await?;
-        let to_change = |is_on| if is_on { ClassChange::Restore } else { ClassChange::Refuse };
-        let changes = ScreenChanges {
-            classes: changes.classes.iter().map(|(class, is_on)| (class.clone(), to_change(*is_on))).collect(),
-            switches: changes.switches.clone(),
-        };
+        let changes = ScreenChanges { classes: changes.classes.clone(), switches: changes.switches.clone() };
         let apply = |preferences: &mut Preferences| snapshot.apply(preferences, &rows, &changes);
         self.change(snapshot.scope, SET_ON_PREFERENCES_PAGE, apply).await
     }

@@ -6,24 +6,17 @@ use belfry_core::category::Categories;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
 use belfry_domain::class_refusal::ClassUndo;
-use belfry_domain::precedence::{Level, MessageKind, Precedence};
+use belfry_domain::precedence::MessageKind;
 use belfry_domain::preferences::Preferences;
 
 use super::effective::EffectivePreference;
 use super::snapshot::Snapshot;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClassChange {
-    Refuse,
-    Restore,
-    /// As `Restore`. If the class is off by default, its messages without a category are also turned on.
-    OptIn,
-}
-
 /// What a person has changed on a screen.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ScreenChanges {
-    pub classes: BTreeMap<String, ClassChange>,
+    /// Whether each class is turned on or off as a whole.
+    pub classes: BTreeMap<String, bool>,
     /// Applied after `classes`.
     pub switches: BTreeMap<(String, ChannelGroup), bool>,
 }
@@ -31,14 +24,12 @@ pub struct ScreenChanges {
 impl Snapshot<'_> {
     /// Applies the changes made on a screen that has these rows.
     pub fn apply(&self, preferences: &mut Preferences, rows: &[EffectivePreference], changes: &ScreenChanges) {
-        for (class, change) in &changes.classes {
-            match change {
-                ClassChange::Refuse => {
-                    self.refuse(preferences, class, false);
-                    self.extend_to_workspaces(preferences, class);
-                }
-                ClassChange::Restore => self.restore(preferences, class),
-                ClassChange::OptIn => self.opt_in(preferences, class),
+        for (class, is_on) in &changes.classes {
+            if *is_on {
+                self.restore(preferences, class);
+            } else {
+                self.refuse(preferences, class, false);
+                self.extend_to_workspaces(preferences, class);
             }
         }
         let classes: BTreeSet<&str> = changes.switches.keys().map(|(name, _)| self.kind(name).class).collect();
@@ -98,7 +89,7 @@ impl Snapshot<'_> {
         ticked
     }
 
-    pub(super) fn is_optional_class(&self, name: &str) -> bool {
+    fn is_optional_class(&self, name: &str) -> bool {
         self.catalog.class_of(name) == Ok(name) && !self.catalog.is_required(name)
     }
 
@@ -178,20 +169,6 @@ impl Snapshot<'_> {
             if self.is_off(preferences, class) {
                 preferences.edit(self.scope.workspace.as_deref(), |settings| settings.undo_refusal(class));
             }
-        }
-    }
-
-    fn opt_in(&self, preferences: &mut Preferences, class: &str) {
-        self.restore(preferences, class);
-        if self.wants_any_channel(preferences, class) {
-            return;
-        }
-        let own_level = if self.scope.workspace.is_some() { Level::Workspace } else { Level::General };
-        let rules = Precedence { preferences, ..self.precedence(self.kind(class)) };
-        let mut groups = ChannelGroup::ALL.to_vec();
-        groups.retain(|group| group.channels().all(|channel| rules.decide(channel).level != own_level));
-        for group in groups {
-            self.set_switch(preferences, class, &Vec::from_iter(group.channels()), true);
         }
     }
 }

@@ -17,10 +17,8 @@ use belfry_request::schema::{Components, Kind, SchemaOrRef, ToSchema, reference}
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::{ObjectBuilder, OneOfBuilder, Type};
 
-use super::effective::EffectivePreference;
-use super::refusals::{ClassChange, ScreenChanges};
-use super::row_only::{RowOnlyRequest, RowReplacement, take_groups};
-use super::snapshot::Snapshot;
+use super::refusals::ScreenChanges;
+use super::row_only::{RowOnlyRequest, RowReplacement};
 use crate::categories::Catalog;
 
 /// Maximum lifetime of a link to a recipient's preferences page.
@@ -230,48 +228,14 @@ pub struct SettingsChange {
 /// A validated `PATCH`.
 pub struct PreferencesPatch {
     pub settings: SettingsChange,
-    /// Applied after `settings`. `None` if the request has neither `row_only` nor `class_enabled`.
-    pub screen: Option<ScreenChanges>,
+    /// Applied after `settings`.
+    pub screen: ScreenChanges,
 }
 
 impl SettingsChange {
     /// Makes an omitted `quiet_hours` remove the stored ones.
     pub fn replace_quiet_hours(&mut self) {
         self.quiet_hours.get_or_insert(None);
-    }
-
-    /// Reads the request as one from a screen of version 0.4, which had no `row_only` or `class_enabled`. Removes and
-    /// returns the settings that stand for those. A class's channels stay plain settings, and so cover its categories,
-    /// unless the class has messages of its own and its row has a switch for each of them.
-    pub fn take_screen_changes(&mut self, snapshot: &Snapshot<'_>, rows: &[EffectivePreference]) -> ScreenChanges {
-        let has_switch = |name: &str, channel: ChannelKind| {
-            let own_rows = rows.iter().filter(|row| row.category == name && row.is_known_in_use);
-            own_rows.flat_map(|row| &row.channels_in_use).any(|shown| shown.spec().group == channel.spec().group)
-        };
-        let mut classes = BTreeMap::new();
-        self.unset.retain(|SwitchName { category, channel }| {
-            let class =
-                category.as_ref().filter(|name| channel.as_deref() == Some("all") && snapshot.is_optional_class(name));
-            classes.extend(class.map(|class| (class.clone(), ClassChange::Restore)));
-            class.is_none()
-        });
-        let mut switches = BTreeMap::new();
-        self.categories.retain(|name, toggles| {
-            if snapshot.has_categories(name)
-                && !toggles.channels.keys().all(|channel| has_switch(name.as_str(), *channel))
-            {
-                return true;
-            }
-            if let Some(is_on) = toggles.all.take_if(|_| snapshot.is_optional_class(name)) {
-                classes.insert(name.clone(), if is_on { ClassChange::OptIn } else { ClassChange::Refuse });
-            }
-            if toggles.all.is_some() {
-                return true;
-            }
-            switches.extend(take_groups(toggles).into_iter().map(|(group, is_on)| ((name.clone(), group), is_on)));
-            !toggles.channels.is_empty()
-        });
-        ScreenChanges { classes, switches }
     }
 
     /// Applies the request, and keeps all other settings.
@@ -349,11 +313,10 @@ impl SettingsChange {
 
 impl PreferencesRequest {
     pub fn validate_patch(mut self, catalog: &Catalog, problems: &mut Problems) -> PreferencesPatch {
-        let has_screen_field = self.row_only.is_some() || self.class_enabled.is_some();
         let mut screen = ScreenChanges::default();
         screen.add_rows(self.row_only.take().unwrap_or_default(), catalog, problems);
         screen.add_classes(self.class_enabled.take().unwrap_or_default(), catalog, problems);
-        PreferencesPatch { settings: self.validate(catalog, problems), screen: has_screen_field.then_some(screen) }
+        PreferencesPatch { settings: self.validate(catalog, problems), screen }
     }
 
     pub fn validate_put(mut self, catalog: &Catalog, problems: &mut Problems) -> SettingsChange {

@@ -8,7 +8,7 @@ use belfry_request::fields::Problems;
 use belfry_request::json::child_pointer;
 use belfry_request::object::request;
 
-use super::refusals::{ClassChange, ScreenChanges};
+use super::refusals::ScreenChanges;
 use super::request::{Switches, check_can_turn_off};
 use crate::categories::Catalog;
 
@@ -82,7 +82,7 @@ fn validate_switches(name: &str, switches: Switches, catalog: &Catalog, problems
 }
 
 /// Removes and returns the settings that cover a whole group of channels, as a screen's switch does.
-pub(super) fn take_groups(toggles: &mut ChannelToggles) -> BTreeMap<ChannelGroup, bool> {
+fn take_groups(toggles: &mut ChannelToggles) -> BTreeMap<ChannelGroup, bool> {
     let mut groups = BTreeMap::new();
     for &group in ChannelGroup::ALL {
         let mut values = group.channels().map(|channel| toggles.get(channel));
@@ -128,7 +128,7 @@ impl ScreenChanges {
             } else if catalog.is_required(class) {
                 problems.add(pointer, "is a required class and cannot be turned off; omit it");
             }
-            self.classes.insert(name, if is_on { ClassChange::Restore } else { ClassChange::Refuse });
+            self.classes.insert(name, is_on);
         }
     }
 }
