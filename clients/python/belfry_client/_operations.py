@@ -340,7 +340,7 @@ def read_preferences(recipient: str, *, brand: str | None = None) -> Call[models
 def put_preferences(
     recipient: str, *, brand: str | None = None, key: str | None = None, **choices: Unpack[params.Preferences]
 ) -> Call[models.StoredPreferences]:
-    """Replaces the recipient's general choices, or those in one workspace."""
+    """Replaces the recipient's general choices, or those in one workspace. Omitted opt-outs are kept."""
     return _preferences_call("PUT", _preferences_path(recipient), brand, _preferences_body(choices), key=key)
 
 

@@ -121,7 +121,7 @@ export abstract class RecipientMethods {
     return unwrap(await this.api.GET("/v1/preferences/{id}", inWorkspace(recipient, options)));
   }
 
-  /** Replaces the recipient's general choices, or those in one workspace. */
+  /** Replaces the recipient's general choices, or those in one workspace. Omitted opt-outs are kept. */
   async putPreferences(recipient: string, preferences: Preferences, options: WorkspaceOptions & ActionOptions = {}): Promise<StoredPreferences> {
     return unwrap(await this.api.PUT("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: preferences }));
   }

@@ -134,18 +134,14 @@ impl PreferenceAccess {
         let is_response = body.member("effective").is_some();
         let ignored_fields: &[&str] = if is_response { READ_ONLY_FIELDS } else { &[] };
         let fields = [PreferencesRequest::field_names(), ignored_fields].concat();
-        let mut change = Problems::collect(|problems| {
+        let change = Problems::collect(|problems| {
             if is_response && body.member("brand").and_then(|brand| brand.text()) != workspace {
                 problems.add("/brand", "must equal the `brand` parameter; change it to copy into another workspace");
             }
             Some(PreferencesRequest::read_known(body, &fields, problems)?.validate_put(&catalog, problems))
         })
         .map_err(Problem::invalid)?;
-        if is_response {
-            change.replace_quiet_hours();
-        }
-        let is_kept = |name: &str| workspace.is_none() && catalog.categories.find(name).is_some();
-        self.store(api, |preferences| preferences.edit(workspace, |settings| change.replace(settings, is_kept))).await
+        self.store(api, |preferences| preferences.edit(workspace, |settings| change.replace(settings))).await
     }
 
     /// Stores a request's settings, and keeps all others. `extra_fields` are allowed in the body, and ignored.

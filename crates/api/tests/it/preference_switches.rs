@@ -104,7 +104,8 @@ async fn a_whole_class_off_and_on_restores_the_stored_settings() {
         json!({"comments": {"email": true, "sms": false}, "mentions": {"email": false}}),
         json!({"marketing": {"all": false, "sms": true}, "comments": {"all": true}}),
     ] {
-        tracker.ok("PUT /v1/preferences/ann", json!({"categories": categories, "frequency": {}})).await;
+        tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
+        tracker.ok("PUT /v1/preferences/ann", json!({"categories": categories})).await;
         for _ in 0..2 {
             let refused = switch(&tracker, "marketing", "all", false).await;
             assert_eq!(effective(&refused, "marketing")["class_enabled"], false);

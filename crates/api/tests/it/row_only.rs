@@ -67,7 +67,6 @@ async fn a_response_can_be_put_to_another_recipient() {
         json!({"row_only": {"marketing": {"email": true, "push": true}, "comments": {"email": false}}}),
         json!({"class_enabled": {"marketing": false}}),
     ];
-    let own = json!({"row_only": {"marketing": {"sms": false}}, "quiet_hours": {"start": "22:00", "end": "07:00"}});
     for (index, first) in changes.iter().enumerate() {
         tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
         for (step, change) in [first].into_iter().chain(changes.iter().rev()).chain(&changes).enumerate() {
@@ -76,13 +75,67 @@ async fn a_response_can_be_put_to_another_recipient() {
                 tracker.ok(&format!("PUT /v1/categories/later{index}"), json!({"class": "marketing"})).await;
             }
             let original = tracker.app.get("/v1/preferences/ann").await.json();
-            tracker.ok("PATCH /v1/preferences/bob", own.clone()).await;
+            tracker.ok("DELETE /v1/preferences/bob", Value::Null).await;
             let copy = tracker.ok("PUT /v1/preferences/bob", original.clone()).await.json();
             for field in ["every", "categories", "row_only", "quiet_hours", "effective"] {
                 assert_eq!(copy[field], original[field], "{index} {step} {field}");
             }
         }
     }
+}
+
+#[tokio::test]
+async fn a_put_lifts_no_opt_out_by_leaving_it_out() {
+    let tracker = Tracker::new().await;
+    let off = json!({"email": false});
+    let stored = json!({
+        "every": {"sms": false, "chat": true},
+        "categories": {"mentions": off, "digest": off, "comments": {"email": true}},
+        "row_only": {"receipt": off},
+        "quiet_hours": {"start": "22:00", "end": "07:00"},
+    });
+    let response_of_another = tracker.app.get("/v1/preferences/bob").await.json();
+    for route in ["/v1/preferences/ann", "/v1/preferences/ann?brand=north"] {
+        let mut response = response_of_another.clone();
+        response["brand"] = json!(route.split_once('=').map(|(_, brand)| brand));
+        for body in [json!({}), json!({"frequency": {}}), json!({"categories": {}, "row_only": {}}), response] {
+            let before = tracker.ok(&format!("PATCH {route}"), stored.clone()).await.json();
+            let after = tracker.ok(&format!("PUT {route}"), body.clone()).await.json();
+            let mut opt_outs = before["categories"].clone();
+            opt_outs.as_object_mut().unwrap().remove("comments").unwrap();
+            assert_eq!([&after["every"], &after["categories"]], [&json!({"sms": false}), &opt_outs], "{route} {body}");
+            assert_eq!([&after["row_only"], &after["quiet_hours"]], [&before["row_only"], &before["quiet_hours"]]);
+            for name in ["mentions", "digest", "receipt"] {
+                assert_eq!(effective(&after, name)["channels"]["email"], false, "{route} {body} {name}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_put_lifts_the_opt_outs_that_it_names() {
+    let tracker = Tracker::new().await;
+    tracker.ok(PATCH, json!({"every": {"sms": false}, "categories": {"marketing": {"email": false}}})).await;
+    let body = json!({"unset": [{"channel": "sms"}], "categories": {"marketing": {"email": true}}});
+    let saved = tracker.ok("PUT /v1/preferences/ann", body).await.json();
+    assert_eq!(emails(&saved), [true, true]);
+    assert_eq!(saved["every"], json!({}));
+}
+
+#[tokio::test]
+async fn a_put_of_one_row_lifts_no_opt_out_of_another() {
+    let tracker = Tracker::new().await;
+    let row = |settings: Value| json!({"row_only": {"marketing": settings}});
+    tracker.ok(PATCH, json!({"categories": {"marketing": {"email": false}}})).await;
+    let saved = tracker.ok("PUT /v1/preferences/ann", row(json!({"email": true}))).await.json();
+    assert_eq!(emails(&saved), [true, false]);
+
+    tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
+    tracker.ok(PATCH, row(json!({"email": false}))).await;
+    tracker.ok("PUT /v1/categories/later", json!({"class": "marketing"})).await;
+    let saved = tracker.ok("PUT /v1/preferences/ann", row(json!({"sms": false}))).await.json();
+    assert_eq!(emails(&saved), [false, true]);
+    assert_eq!(effective(&saved, "later")["channels"]["email"], false);
 }
 
 #[tokio::test]

@@ -233,11 +233,6 @@ pub struct PreferencesPatch {
 }
 
 impl SettingsChange {
-    /// Makes an omitted `quiet_hours` remove the stored ones.
-    pub fn replace_quiet_hours(&mut self) {
-        self.quiet_hours.get_or_insert(None);
-    }
-
     /// Applies the request, and keeps all other settings.
     pub fn merge_into(&self, settings: &mut Settings) {
         self.unset.iter().for_each(|switch| switch.remove_from(settings));
@@ -278,36 +273,36 @@ impl SettingsChange {
             .merge_into(settings);
     }
 
-    /// Replaces the settings, but keeps an omitted `frequency` or `quiet_hours`. A request with neither may come from a
-    /// program that knows only classes, so it also keeps the switches that it omits and that `is_category` selects.
-    pub fn replace(&self, settings: &mut Settings, is_category: impl Fn(&str) -> bool) {
-        let may_be_old = self.frequency.is_none() && self.quiet_hours.is_none();
-        let shown = settings.merged_categories();
-        let mut previous = std::mem::replace(&mut settings.categories, shown.clone());
-        let mut row_only = std::mem::take(&mut settings.row_only);
-        settings.every = ChannelToggles::default();
-        settings.categories.retain(|name, _| may_be_old && is_category(name) && !self.categories.contains_key(name));
-        if self.every.disables_any() || self.categories.values().any(ChannelToggles::disables_any) {
-            // A kept opt-in would override the request's opt-out.
-            settings.categories.retain(|_, toggles| toggles.retain_opt_outs());
-        }
+    /// Replaces the opt-ins. The opt-outs that the request does not name stay, and so does an omitted `frequency` or
+    /// `quiet_hours`.
+    pub fn replace(&self, settings: &mut Settings) {
+        let previous = settings.clone();
+        self.unset.iter().for_each(|switch| switch.remove_from(settings));
+        settings.every.retain_opt_outs();
+        settings.categories.retain(|_, toggles| toggles.retain_opt_outs());
+        settings.row_only.retain(|_, row| row.switches.retain_opt_outs());
+        let opt_outs = settings.clone();
         if self.frequency.is_some() {
             settings.frequency.clear();
         }
         self.merge_into(settings);
         if let Some(rows) = &self.row_only {
             for (name, row) in rows {
-                row.store(name, self.categories.get(name), settings);
+                row.store(name, self.categories.get(name), &opt_outs, settings);
             }
             return;
         }
-        // A program that writes back only the fields that it knows must not make a row's switch cover a whole class.
-        row_only.retain(|name, _| settings.categories.get(name) == shown.get(name));
-        for name in row_only.keys() {
-            settings.categories.remove(name);
-            settings.categories.extend(previous.remove_entry(name));
+        // `categories` in a response also shows the row-only settings. Writing it back must not make them cover a class.
+        let shown = previous.merged_categories();
+        for (name, row) in previous.row_only {
+            if self.categories.get(&name) == shown.get(&name) {
+                settings.categories.remove(&name);
+                settings
+                    .categories
+                    .extend(previous.categories.get(&name).map(|toggles| (name.clone(), toggles.clone())));
+                settings.row_only.insert(name, row);
+            }
         }
-        settings.row_only = row_only;
     }
 }
 

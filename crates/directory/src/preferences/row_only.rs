@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_domain::channel::ChannelGroup;
-use belfry_domain::preferences::{ChannelToggles, RowOnly, Settings};
+use belfry_domain::preferences::{ChannelToggles, Settings};
 use belfry_request::fields::Problems;
 use belfry_request::json::child_pointer;
 use belfry_request::object::request;
@@ -22,7 +22,7 @@ request! {
         #[flatten]
         pub switches: Switches,
         /// The class's categories that an opt-out does not cover. Any other, such as one created later, inherits it.
-        /// Defaults to the class's current categories. Not allowed in a `PATCH`.
+        /// Defaults to those of the stored opt-out, or else the class's current categories. Not allowed in a `PATCH`.
         pub unaffected: Option<Vec<String>> = list(MAX_UNAFFECTED_CATEGORIES, text(64)),
         /// The settings under `categories` that these hide. A class's still apply to its categories. Not allowed in a
         /// `PATCH`.
@@ -34,6 +34,8 @@ request! {
 pub(super) struct RowReplacement {
     pub switches: ChannelToggles,
     unaffected: Option<BTreeSet<String>>,
+    /// False if `unaffected` is only the default.
+    has_unaffected: bool,
     pub hidden: ChannelToggles,
 }
 
@@ -48,14 +50,15 @@ impl RowReplacement {
         if hidden.disables_any() {
             check_can_turn_off(&format!("{pointer}/replaces"), name, &hidden, catalog, problems);
         }
+        let has_unaffected = request.unaffected.is_some();
         let current_categories = || catalog.categories_in(name).map(str::to_owned).collect();
         let unaffected: BTreeSet<String> = request.unaffected.map_or_else(current_categories, BTreeSet::from_iter);
-        Self { switches, unaffected: (!unaffected.is_empty()).then_some(unaffected), hidden }
+        Self { switches, unaffected: (!unaffected.is_empty()).then_some(unaffected), has_unaffected, hidden }
     }
 
     /// Stores the row. `shown` is the request's entry in `categories`, which repeats the row's values if it comes from a
-    /// `GET`. A value that differs there was edited, and becomes a plain setting.
-    pub fn store(&self, name: &str, shown: Option<&ChannelToggles>, settings: &mut Settings) {
+    /// `GET`. A value that differs there was edited, and becomes a plain setting. `opt_outs` are the stored ones.
+    pub fn store(&self, name: &str, shown: Option<&ChannelToggles>, opt_outs: &Settings, settings: &mut Settings) {
         let mut switches = self.switches.clone();
         switches.channels.retain(|channel, is_on| {
             shown.and_then(|toggles| toggles.channels.get(channel)).is_none_or(|shown_value| *shown_value == *is_on)
@@ -64,10 +67,19 @@ impl RowReplacement {
             return;
         }
         settings.remove_settings(name, &Vec::from_iter(switches.channels.keys().copied()));
-        for (channel, is_on) in &self.hidden.channels {
+        // The row hides a stored opt-out, which still covers the class's categories unless `replaces` names it.
+        let stored = opt_outs.categories.get(name).into_iter().flat_map(|toggles| &toggles.channels);
+        let stored = stored.filter(|(channel, _)| switches.channels.contains_key(channel));
+        for (channel, is_on) in self.hidden.channels.iter().chain(stored) {
             settings.categories.entry(name.to_owned()).or_default().channels.entry(*channel).or_insert(*is_on);
         }
-        settings.row_only.insert(name.to_owned(), RowOnly { switches, unaffected: self.unaffected.clone() });
+        let row = settings.row_only.entry(name.to_owned()).or_default();
+        row.switches.merge(&switches);
+        // The default would lift the opt-out of the categories that have inherited it.
+        row.unaffected = match opt_outs.row_only.get(name) {
+            Some(stored) if !self.has_unaffected => stored.unaffected.clone(),
+            _ => self.unaffected.clone(),
+        };
     }
 }
 
