@@ -17,8 +17,6 @@ pub struct Candidate {
     /// The stage at which a duplicate of this request is detected.
     pub(super) entry_point: EntryPoint,
     pub(super) fingerprint: Fingerprint,
-    /// The fingerprint that an earlier release would have computed for this intent, if it differs from the current one.
-    pub(super) legacy_fingerprint: Option<Fingerprint>,
     /// The planned notification, or why it is refused. Becomes `Ok(None)` once the notification is passed to the store.
     pub(crate) plan: Result<Option<Box<PlannedNotification>>, Refusal>,
     /// Passed on to the response if the notification is new.
@@ -39,15 +37,7 @@ impl Candidate {
         let planned = planned
             .map(|notification| Some(Box::new(notification)))
             .map_err(|refusal| Refusal { transient: true, ..refusal });
-        Self {
-            id,
-            entry_point,
-            fingerprint,
-            legacy_fingerprint: None,
-            plan: planned,
-            warnings: Warnings::default(),
-            sms_segments: 0,
-        }
+        Self { id, entry_point, fingerprint, plan: planned, warnings: Warnings::default(), sms_segments: 0 }
     }
 
     /// Builds a candidate that is refused even if it is a duplicate.
@@ -58,20 +48,7 @@ impl Candidate {
         problem: FieldProblem,
     ) -> Self {
         let plan = Err(Refusal { too_old: false, transient: false, errors: vec![problem] });
-        Self {
-            id,
-            entry_point,
-            fingerprint,
-            legacy_fingerprint: None,
-            plan,
-            warnings: Warnings::default(),
-            sms_segments: 0,
-        }
-    }
-
-    /// Also treats a stored intent with this fingerprint as the same request.
-    pub fn with_legacy_fingerprint(self, legacy_fingerprint: Option<Fingerprint>) -> Self {
-        Self { legacy_fingerprint, ..self }
+        Self { id, entry_point, fingerprint, plan, warnings: Warnings::default(), sms_segments: 0 }
     }
 
     #[must_use]

@@ -121,10 +121,8 @@ impl IntakeService {
         caller: &Caller,
         candidate: &Candidate,
     ) -> Result<Option<bool>, StoreError> {
-        Ok(self.find_stored_intent(caller, candidate.id).await?.map(|existing| {
-            let mut fingerprints = candidate.legacy_fingerprint.iter().chain([&candidate.fingerprint]);
-            fingerprints.any(|fingerprint| existing.matches_fingerprint(fingerprint))
-        }))
+        let stored = self.find_stored_intent(caller, candidate.id).await?;
+        Ok(stored.map(|existing| existing.matches_fingerprint(&candidate.fingerprint)))
     }
 
     /// Returns the record stored under `id`, once it is durable, or else its tombstone.

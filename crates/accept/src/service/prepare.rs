@@ -62,8 +62,6 @@ pub enum DerivedIntent<'a> {
 pub struct RowIntent<'a> {
     pub id: NotificationId,
     pub arrival: &'a Arrival,
-    /// The request that an earlier release built from the same row, if it differs.
-    pub legacy_node: Option<&'a Node<'a>>,
     pub cells: Option<&'a Cells>,
     /// The row's data with the values from its recipient's profile, which may have changed when the row is repeated.
     pub data: Option<&'a str>,
@@ -268,8 +266,7 @@ impl IntakeService {
         context: RequestContext<'_>,
         node: &Node<'_>,
     ) -> Candidate {
-        let RowIntent { id, arrival, legacy_node, cells, data, people, send_at, is_preview, keeps_previous_rules } =
-            row;
+        let RowIntent { id, arrival, cells, data, people, send_at, is_preview, keeps_previous_rules } = row;
         let policy = (self.platform.policy)();
         let validation = ValidationContext {
             cells,
@@ -280,10 +277,7 @@ impl IntakeService {
             keeps_previous_rules,
             ..self.validation_context(&policy, context, self.platform.clock.now())
         };
-        Candidate {
-            legacy_fingerprint: legacy_node.map(|legacy_node| fingerprint(&self.platform.secret, legacy_node, None)),
-            ..self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None).await
-        }
+        self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None).await
     }
 
     async fn validate_and_plan(
@@ -308,15 +302,7 @@ impl IntakeService {
             warnings = std::mem::take(&mut submission.warnings);
             Some(Box::new(self.plan(submission, id, arrival, request_fingerprint.clone(), plan_context)))
         });
-        Candidate {
-            id,
-            entry_point,
-            fingerprint: request_fingerprint,
-            legacy_fingerprint: None,
-            plan: planned,
-            warnings,
-            sms_segments,
-        }
+        Candidate { id, entry_point, fingerprint: request_fingerprint, plan: planned, warnings, sms_segments }
     }
 
     pub(super) fn plan(

@@ -71,15 +71,11 @@ impl IntakeService {
                 outcomes.push(AcceptOutcome::Created(std::mem::take(&mut summary.receipt)));
                 continue;
             }
-            let existing = &entry.intent;
-            let legacy_fingerprint = candidate
-                .legacy_fingerprint
-                .filter(|legacy_fingerprint| existing.matches_fingerprint(legacy_fingerprint));
             outcomes.push(self.build_accept_outcome(
                 candidate.id,
                 candidate.entry_point,
-                &legacy_fingerprint.unwrap_or(candidate.fingerprint),
-                existing,
+                &candidate.fingerprint,
+                &entry.intent,
                 is_first_in_batch,
             ));
         }

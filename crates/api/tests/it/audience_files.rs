@@ -51,18 +51,16 @@ async fn slow_rows_without_ids_are_deduplicated_across_file_formats() {
 }
 
 #[tokio::test]
-async fn slow_a_row_accepted_before_column_synonyms_were_supported_is_a_duplicate() {
+async fn slow_a_row_that_is_read_differently_in_a_second_upload_is_a_conflict() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "k", &broadcast_request()).await;
     let file = "id,email,Language,Time Zone\n1,mia@example.org,sv,Europe/Stockholm\n";
-    // This mapping disables the recognition of column name synonyms, so the rows match those of an older release
-    // without that feature.
+    // With this mapping, the row has no locale or time zone.
     upload_bytes(&app, &format!("{path}/audience?map=Language=Language,TimeZone=Time+Zone"), CSV, file).await;
     assert_eq!(run_and_count_rows(&app, &path).await, json!([1, 0, 0]));
     upload(&app, &path, CSV, file).await;
-    assert_eq!(run_and_count_rows(&app, &path).await, json!([0, 1, 0]));
-    upload(&app, &path, CSV, &file.replace("mia@", "ole@")).await;
     assert_eq!(run_and_count_rows(&app, &path).await, json!([0, 0, 1]));
+    assert_eq!(app.get("/v1/notifications").await.json()["data"].as_array().unwrap().len(), 1);
 }
 
 #[tokio::test]

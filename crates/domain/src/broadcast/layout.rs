@@ -22,14 +22,6 @@ pub struct FieldColumn {
     pub column: String,
 }
 
-impl FieldColumn {
-    /// Whether the column name equals the field name, ignoring case.
-    #[must_use]
-    pub fn is_exact_match(&self) -> bool {
-        self.column.eq_ignore_ascii_case(&self.field)
-    }
-}
-
 /// The columns that use each number, date or boolean format, as indexes into a row's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use belfry_accept::brands::find_brand_id;
 use belfry_core::ports::StoreError;
 use belfry_domain::UnixMs;
-use belfry_domain::broadcast::{AudienceLayout, Broadcast};
+use belfry_domain::broadcast::Broadcast;
 use belfry_request::instant::{self, rfc3339};
 use belfry_request::json::{Node, Value, parse};
 use belfry_request::object::members;
@@ -44,20 +44,6 @@ impl AudienceRow {
     #[must_use]
     pub fn encode(&self) -> String {
         format!("[{},\"{}\",{},{}]", self.line, JsonEscaped(&self.id), self.to, self.template_data)
-    }
-
-    /// Returns the row as it was parsed by earlier releases, which recognized only exact column names. Returns `None`
-    /// if the result would be identical.
-    pub(super) fn without_synonyms(&self, layout: &AudienceLayout) -> Option<Self> {
-        let is_synonym =
-            |name: &str| layout.fields.iter().any(|column| column.field == name && !column.is_exact_match());
-        let to = parse(self.to.as_bytes()).ok()?;
-        let Value::Object(members) = &to.value else { return None };
-        let exact_members = members.iter().filter(|(name, _)| !is_synonym(name));
-        let exact_members: Vec<String> =
-            exact_members.map(|(name, value)| format!("\"{name}\":{}", value.raw)).collect();
-        (exact_members.len() < members.len())
-            .then(|| Self { to: format!("{{{}}}", exact_members.join(",")), ..self.clone() })
     }
 
     /// Returns a string member of `to`.

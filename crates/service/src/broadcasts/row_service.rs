@@ -298,12 +298,6 @@ impl RowService {
         // which validation rejects.
         let node = parse(request.as_bytes()).unwrap_or(Node { raw: "null", value: Value::Null });
         let layout = broadcast.layout.as_ref();
-        // If this is not the first upload, an earlier release without column synonyms may have accepted the same row.
-        let legacy_request =
-            layout.filter(|_| broadcast.upload_count > 1).and_then(|layout| row.without_synonyms(layout));
-        let legacy_request = legacy_request
-            .map(|row| content.build_request(&row, local_timing(broadcast, &row, context.recipients).send_at));
-        let legacy_request = legacy_request.as_ref().and_then(|request| parse(request.as_bytes()).ok());
         let cell_formats = layout.and_then(|layout| layout.cells.as_ref()).filter(|_| content.uses_template());
         let data = profiles.fill(row, cell_formats);
         let people = profiles.named_recipient(row, layout);
@@ -311,7 +305,6 @@ impl RowService {
         let intent = DerivedIntent::Row(RowIntent {
             id,
             arrival: &arrival,
-            legacy_node: legacy_request.as_ref(),
             cells: data.cells.as_ref(),
             data: data.json.as_deref(),
             people: people.as_ref(),

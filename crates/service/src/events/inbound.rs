@@ -23,8 +23,6 @@ pub(super) struct InboundEvent {
     pub id_problem: Option<String>,
     /// Why the data cannot be read. It then counts as absent, which fails only the routes that need it.
     pub data_problem: Option<String>,
-    /// Whether data that came separately from the attributes had a schema registry's prefix.
-    pub has_registry_prefix: bool,
 }
 
 impl InboundEvent {
@@ -33,7 +31,7 @@ impl InboundEvent {
         let node = parse_body(&text);
         let json = serialize_event(attributes, node.as_ref().ok());
         let data_problem = node.err().filter(|_| !data.is_empty()).map(|reason| format!("the event's data {reason}"));
-        Self { json, data_problem, has_registry_prefix: data.starts_with(&[0]), ..Self::default() }
+        Self { json, data_problem, ..Self::default() }
     }
 
     fn from_plain(

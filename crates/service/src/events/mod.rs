@@ -265,12 +265,9 @@ impl EventService {
         routed_event: &RoutedEvent,
     ) -> Result<Candidate> {
         // Parsing cannot fail: this text is part of an event that was just parsed, and is nested no deeper.
-        let fingerprint_of = |json_text: &str| match json::parse(json_text.as_bytes()) {
-            Ok(node) => Ok(fingerprint(&self.platform.secret, &node, None)),
-            Err(_) => Err(StoreError::Corrupt("invalid event JSON".into())),
-        };
-        let event_fingerprint = fingerprint_of(&routed_event.fingerprint_json)?;
-        let legacy_fingerprint = routed_event.legacy_fingerprint_json.as_deref().map(fingerprint_of).transpose()?;
+        let event_node = json::parse(routed_event.fingerprint_json.as_bytes())
+            .map_err(|_| StoreError::Corrupt("invalid event JSON".into()))?;
+        let event_fingerprint = fingerprint(&self.platform.secret, &event_node, None);
         let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
         let to_refusal = |problem| Refusal { too_old: false, transient: true, errors: vec![problem] };
         let planned = async {
@@ -296,8 +293,7 @@ impl EventService {
             Ok(new_notification)
         }
         .await;
-        Ok(Candidate::from_derived_intent(routed_event.id, routed_event.entry_point, event_fingerprint, planned)
-            .with_legacy_fingerprint(legacy_fingerprint))
+        Ok(Candidate::from_derived_intent(routed_event.id, routed_event.entry_point, event_fingerprint, planned))
     }
 }
 

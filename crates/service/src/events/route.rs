@@ -42,9 +42,6 @@ pub struct RoutedEvent {
     /// JSON text of the event's type and data. These are equal in a duplicate, even if a relay changed other
     /// attributes.
     pub(super) fingerprint_json: String,
-    /// The fingerprint JSON as an earlier release computed it. That release treated data with a byte order mark or
-    /// a schema registry's prefix as absent.
-    pub(super) legacy_fingerprint_json: Option<String>,
     pub(super) traceparent: Option<String>,
     pub(super) event_id: Option<String>,
     pub(super) time: Option<UnixMs>,
@@ -98,7 +95,6 @@ struct EventIdentity<'e> {
     id: String,
     time: Option<UnixMs>,
     fingerprint_json: String,
-    legacy_fingerprint_json: Option<String>,
     traceparent: Option<String>,
 }
 
@@ -152,8 +148,7 @@ pub(super) fn route_with_notes(
     let id_pointer = rules.id_pointer.as_deref().unwrap_or("/id");
     let id = text_within(&event.node, id_pointer).ok_or_else(|| missing_value(id_pointer))?;
     let time = time?;
-    let fingerprint_json_with = |data: &str| format!(r#"{{"type":{},"data":{data}}}"#, Json::from(event_type));
-    let has_prefix = inbound.has_registry_prefix || matches!(message.body.first(), Some(0xef | 0xfe | 0xff));
+    let data = resolve_pointer(&event.node, "/data").map_or("null", |data| data.raw);
     let identity = EventIdentity {
         owner: &rules.owner,
         source: event_source,
@@ -161,8 +156,7 @@ pub(super) fn route_with_notes(
         id,
         // Use the earlier time: a publisher's clock that runs ahead must not make a replay look new.
         time: time.into_iter().chain(message.enqueued_at).min().map(|time| time.min(now)),
-        fingerprint_json: fingerprint_json_with(resolve_pointer(&event.node, "/data").map_or("null", |data| data.raw)),
-        legacy_fingerprint_json: has_prefix.then(|| fingerprint_json_with("null")),
+        fingerprint_json: format!(r#"{{"type":{},"data":{data}}}"#, Json::from(event_type)),
         traceparent: optional_text("/traceparent")
             .or(message.attributes.get("traceparent").map(String::as_str))
             .and_then(parse_traceparent),
@@ -241,7 +235,6 @@ impl MatchedRoute<'_> {
             cancel_key: event.evaluate_optional(route.cancel_key.as_ref()),
             entry_point,
             fingerprint_json: identity.fingerprint_json.clone(),
-            legacy_fingerprint_json: identity.legacy_fingerprint_json.clone(),
             traceparent: identity.traceparent.clone(),
             event_id: (event_id.len() <= Notification::MAX_EVENT_ID_BYTES).then(|| event_id.clone()),
             time: *time,
@@ -542,7 +535,7 @@ mod tests {
     }
 
     #[test]
-    fn legacy_fingerprint_treats_data_with_a_bom_as_absent() {
+    fn a_byte_order_mark_or_registry_prefix_does_not_change_the_fingerprint() {
         let rules = SourceRules {
             owner: Owner { tenant: "acme".into(), environment: "live".into() },
             start_at: None,
@@ -559,11 +552,11 @@ mod tests {
             let received = ReceivedMessage { attributes, body: body.into(), ..ReceivedMessage::default() };
             route_event(&received, "shop", &rules, UnixMs(0)).unwrap().remove(0)
         };
-        let (without_bom, with_bom, unreadable) = (route_body("{}"), route_body("\u{feff}{}"), route_body("not JSON"));
-        assert_eq!(with_bom.fingerprint_json, without_bom.fingerprint_json);
-        assert_eq!(with_bom.legacy_fingerprint_json, Some(unreadable.fingerprint_json));
-        assert_eq!(route_body("\0\0\0\0\u{1}{}").legacy_fingerprint_json, with_bom.legacy_fingerprint_json);
-        assert_eq!(without_bom.legacy_fingerprint_json, None);
+        for body in ["\u{feff}{}", "\0\0\0\0\u{1}{}"] {
+            assert_eq!(route_body(body).fingerprint_json, route_body("{}").fingerprint_json);
+        }
+        // An early release read such data as absent. The id is the same, so a repeat is a conflict and sends nothing.
+        assert_eq!(route_body("\u{feff}{}").id, route_body("not JSON").id);
     }
 
     #[test]

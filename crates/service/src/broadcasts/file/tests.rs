@@ -88,12 +88,11 @@ fn exactly_named_columns_keep_their_values() {
 fn a_column_named_by_a_synonym_fills_its_field_and_stays_in_the_template_data() {
     let file = "Record ID,E-mail Address,Phone Number,Language,TIMEZONE\n\
                 12,mailto:mia@example.org,+1 (415) 555-0123,sv_SE.UTF-8,Tokyo Standard Time\n";
-    let (rows, report) = read_file(file);
+    let (rows, _) = read_file(file);
     let row = rows[0].as_ref().unwrap();
     let to = r#"{"email":"mia@example.org","phone":"+14155550123","locale":"sv-SE","time_zone":"Asia/Tokyo"}"#;
     assert_eq!((row.id.as_str(), row.to.as_str()), ("12", to));
     assert_eq!(row.data_names(), ["Record ID", "E-mail Address", "Phone Number", "Language", "TIMEZONE"]);
-    assert_eq!(row.without_synonyms(&report.layout).unwrap().to, "{}");
 }
 
 #[test]
