@@ -17,7 +17,7 @@ const bell = (page, unread) => page.getByRole("button", { name: `Notifications, 
 
 let lasts = "3s";
 const shop = createServer(async (request, answer) => {
-  if (request.url === "/token") return answer.end(await post(`/v1/inbox/${encodeURIComponent(recipient)}/token`, { lasts }));
+  if (request.url === "/token") return answer.end(await post(`/v1/recipients/${encodeURIComponent(recipient)}/token`, { can: ["inbox"], lasts }));
   answer.writeHead(200, { "content-type": "text/html", "content-security-policy": `default-src 'self' ${belfry}` });
   answer.end(`<!doctype html><html lang="en"><title>Shop</title><meta name="color-scheme" content="light dark">
     <main><h1>Shop</h1><font face="sans-serif"><belfry-inbox token-url="/token"></belfry-inbox></font></main>

@@ -153,7 +153,7 @@ fn slow_a_read_message_does_not_escalate() {
 fn a_token_grants_temporary_access_to_one_inbox_from_configured_origins() {
     let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
     let issue_token = |lifetime| {
-        server.post(&format!("{INBOX_PATH}/token"), "k", &json!({"lasts": lifetime}))["token"]
+        server.post("/v1/recipients/ann/token", "k", &json!({"can": ["inbox"], "lasts": lifetime}))["token"]
             .as_str()
             .unwrap()
             .to_owned()
@@ -163,7 +163,7 @@ fn a_token_grants_temporary_access_to_one_inbox_from_configured_origins() {
         ("GET", INBOX_PATH),
         ("GET", "/v1/inbox/bob"),
         ("DELETE", INBOX_PATH),
-        ("POST", "/v1/inbox/ann/token"),
+        ("POST", "/v1/recipients/ann/token"),
         ("GET", "/v1/notifications"),
     ];
     assert_eq!(
@@ -181,8 +181,12 @@ fn a_token_grants_temporary_access_to_one_inbox_from_configured_origins() {
     };
     let allowed_origin = "https://app.example.com";
     assert_eq!(
-        [(INBOX_PATH, allowed_origin), (INBOX_PATH, "https://evil.example"), ("/v1/inbox/ann/token", allowed_origin)]
-            .map(is_origin_allowed),
+        [
+            (INBOX_PATH, allowed_origin),
+            (INBOX_PATH, "https://evil.example"),
+            ("/v1/recipients/ann/token", allowed_origin)
+        ]
+        .map(is_origin_allowed),
         [true, false, false]
     );
     let streams = [(); 17].map(|()| open_stream(&server, "0"));

@@ -201,7 +201,7 @@ fn the_starter_configuration_keeps_escalation_steps_that_have_no_provider() {
 fn a_tenant_that_has_moved_withdraws_here_and_is_sent_on_to_its_region() {
     let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
     server.wait_until_terminal(&send_to_inbox(&server, "a"));
-    let token = server.post(&format!("{INBOX_PATH}/token"), "k", &json!({}))["token"].take();
+    let token = server.post("/v1/recipients/ann/token", "k", &json!({"can": ["inbox"]}))["token"].take();
     let regions = region_config("eu", "https://us.example.com", "tenants = { default = 'us' }");
     server.reload(&format!("{CONFIG}{regions}"));
     assert_eq!(server.call("POST", "/v1/withdrawals", None, Some(&json!({"idempotency_key": "a"}))).0, 421);

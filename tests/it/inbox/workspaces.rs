@@ -172,7 +172,7 @@ fn a_stream_has_only_the_events_of_its_brands() {
     let Browser { server, .. } = Browser::start();
     let page = server.get(INBOX_PATH);
     let [plain, own, other] = [0, 1, 2].map(|index| &page["data"][index]);
-    let token = server.post("/v1/inbox/ann/token", "-", &json!({"brand": "acme"}));
+    let token = server.post("/v1/recipients/ann/token", "-", &json!({"can": ["inbox"], "brand": "acme"}));
     let url = format!("{}{INBOX_PATH}/stream", server.url());
     let requests = [
         reqwest::Client::new().get(url).bearer_auth(token["token"].as_str().unwrap()),
@@ -200,7 +200,7 @@ fn a_token_or_topic_needs_a_usable_brand() {
     server.put("/v1/brands/shop", &json!({"name": "Shop"}));
     for (method, path, body) in [
         ("POST", "/v1/recipients/ann/token", json!({"can": ["preferences"], "brand": "shop"})),
-        ("POST", "/v1/inbox/ann/token", json!({"brand": "typo"})),
+        ("POST", "/v1/recipients/ann/token", json!({"can": ["inbox"], "brand": "typo"})),
         ("PUT", "/v1/topics/doc", json!({"brand": "typo"})),
     ] {
         assert_eq!(server.call(method, path, None, Some(&body)).1["errors"][0]["pointer"], "/brand", "{path}");

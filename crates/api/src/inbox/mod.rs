@@ -6,14 +6,11 @@ pub(crate) mod filters;
 pub(crate) mod stream;
 pub(crate) mod withdrawal;
 
-use std::time::Duration;
-
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use belfry_core::ports::preferences::RecipientRef;
-use belfry_directory::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
 use belfry_domain::Key;
 use belfry_domain::inbox::MessageState;
 use belfry_inbox::{Folder, MAX_PAGE_SIZE, Message, PageQuery};
@@ -27,7 +24,6 @@ use self::access::InboxAccess;
 use crate::annotations::{InboxProblems, closed_sets};
 use crate::paging::{NOT_FROM_PAGE, NextPage};
 use crate::problem::Problem;
-use crate::recipients::token::{issue_token, token_lifetime};
 use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::path::Id;
@@ -157,29 +153,10 @@ request! {
             .required()
             .doc_as::<closed_sets::InboxState>(),
     }
-
-    struct NewInboxToken {
-        /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
-        lasts: Option<Duration> = token_lifetime(),
-        /// Limits the token to this brand's data, and to inbox messages without a brand.
-        brand: Option<String> = brand_id(),
-    }
 }
 
 fn parse_message_id(text: &str) -> Result<Key, &'static str> {
     text.parse().or(Err("must be a message id: 24 hex digits"))
-}
-
-#[derive(Serialize, ToSchema)]
-pub struct InboxToken {
-    pub recipient: String,
-    /// Send it as `Authorization: Bearer`, never in a URL.
-    pub token: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub brand: Option<String>,
-    #[schema(format = DateTime)]
-    pub expires_at: String,
 }
 
 /// List inbox messages
@@ -287,37 +264,4 @@ pub(crate) async fn clear(
         api.call_store("inbox", api.deps.inboxes.clear(&recipient)).await?;
     }
     Ok(StatusCode::NO_CONTENT)
-}
-
-/// Create an inbox token
-///
-/// For API keys only. With the token, a browser or app can read, stream and change this one inbox until the token
-/// expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
-#[utoipa::path(
-    post,
-    path = "/v1/inbox/{recipient}/token",
-    tag = "inbox",
-    operation_id = "inbox_token",
-    params(("recipient" = String, Path, description = "Your ID for the recipient.")),
-    request_body = Option<NewInboxToken>,
-    responses((status = 200, description = "The inbox token.", body = InboxToken), InboxProblems),
-    security(("key" = []))
-)]
-pub(crate) async fn token(
-    State(api): State<SharedApi>,
-    auth: Authorized<CanSend>,
-    Id(recipient): Id<String>,
-    request: Request,
-) -> Result<Json<InboxToken>, Problem> {
-    let NewInboxToken { lasts, brand } = api.parse_fields(request, |fields, _| Some(fields)).await?;
-    let expires_at = api.deps.clock.now().plus(lasts.unwrap_or(DEFAULT_TOKEN_LIFETIME));
-    let recipient_ref = RecipientRef { owner: auth.caller.owner(), recipient };
-    let token = if brand.is_some() {
-        let scopes = [TokenScope::Inbox].into();
-        let grant = TokenGrant { owner: recipient_ref.owner, scopes, brand: brand.clone(), app: None, expires_at };
-        issue_token(&api, &recipient_ref.recipient, &grant).await?
-    } else {
-        api.directory.recipient_tokens.issue_for_inbox(&recipient_ref, expires_at)
-    };
-    Ok(Json(InboxToken { recipient: recipient_ref.recipient, token, brand, expires_at: rfc3339(expires_at) }))
 }

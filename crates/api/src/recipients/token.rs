@@ -42,7 +42,7 @@ fn scopes<'a>() -> Rule<impl Reader<'a, Vec<TokenScope>>> {
     rules::list(max_scopes, rules::identifier(parse)).doc_bounds(1..=max_scopes)
 }
 
-pub(crate) fn token_lifetime<'a>() -> Rule<impl Reader<'a, Duration>> {
+fn token_lifetime<'a>() -> Rule<impl Reader<'a, Duration>> {
     rules::line().example("15m").parse(|text| {
         let allowed = Duration::from_secs(1)..=Duration::from_secs(3_600);
         let lifetime = text.parse::<ConfigDuration>().ok().map(|duration| duration.0);
@@ -112,7 +112,7 @@ pub(crate) async fn create_token(
 }
 
 /// Validates the grant's brand, and returns the token.
-pub(crate) async fn issue_token(api: &Api, recipient: &str, grant: &TokenGrant) -> Result<String, Problem> {
+async fn issue_token(api: &Api, recipient: &str, grant: &TokenGrant) -> Result<String, Problem> {
     if let Some(id) = &grant.brand {
         let error = match api.call_store("brand", api.directory.brands.get(&grant.owner, id)).await? {
             _ if id == DEFAULT_BRAND => Some("cannot be `default`, which counts as no brand"),

@@ -183,7 +183,6 @@ operations! {
     inbox::list => Recipient, query(inbox::FILTERS);
     inbox::mark_messages => Recipient, recorded(key_or_token::<OwnInbox>);
     inbox::stream::stream_events => Recipient, query(inbox::STREAM_FILTERS);
-    inbox::token => Recipient, repeat(NoEffect);
     inbox::clear => Recipient, recorded(key::<CanSend>);
     inbox::actions::complete => Recipient, recorded(key_or_token::<OwnInbox>);
     inbox::filters::counts => Recipient, query(inbox::GROUP_FILTERS);

@@ -101,15 +101,13 @@ async fn a_token_request_needs_the_send_permission_and_valid_fields() {
 #[tokio::test]
 async fn a_token_works_for_its_scopes_and_its_recipient_until_it_expires() {
     let app = TestApp::with_options(TestAppOptions { frozen_clock: true, ..TestAppOptions::default() }).await;
-    let inbox_token = call_operation(&app, &app.api_key, "POST /v1/inbox/ann/token", json!({})).await.json();
-    let mut tokens = vec![("inbox", inbox_token["token"].as_str().unwrap().to_owned())];
+    let mut tokens = Vec::new();
     for scope in BRANDLESS_SCOPES {
         tokens.push((scope, issue_token(&app, &app.api_key, &[scope]).await));
     }
     app.clock.advance(Duration::from_secs(15 * 60 - 1));
     for (token_scope, token) in &tokens {
-        let token_with_wrong_prefix =
-            format!("{}{}", if token.starts_with("inb_") { "rcp_" } else { "inb_" }, &token[4..]);
+        let token_with_wrong_prefix = token.replacen("rcp_", "inb_", 1);
         for (scope, operation) in TOKEN_OPERATIONS {
             let status = status_of(&app, token, operation, "ann").await;
             assert!(

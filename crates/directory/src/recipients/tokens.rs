@@ -9,13 +9,13 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::preferences::RecipientRef;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 
 /// Prefix of a token that lists its scopes.
 const RECIPIENT_TOKEN_PREFIX: &str = "rcp_";
-/// Prefix of an inbox token, which has the scope [`TokenScope::Inbox`] and no other.
+/// Prefix of the inbox tokens of releases up to 0.8, which have the scope [`TokenScope::Inbox`] and no other. They stay
+/// valid through an upgrade.
 const INBOX_TOKEN_PREFIX: &str = "inb_";
 
 pub const DEFAULT_TOKEN_LIFETIME: Duration = Duration::from_secs(15 * 60);
@@ -80,13 +80,6 @@ impl RecipientTokens {
             None => self.vault.seal_token(recipient_token_key(recipient), &claims),
         };
         format!("{RECIPIENT_TOKEN_PREFIX}{ciphertext}")
-    }
-
-    /// Issues a token for one inbox, in the format that nodes of every version accept.
-    #[must_use]
-    pub fn issue_for_inbox(&self, RecipientRef { owner, recipient }: &RecipientRef, expires_at: UnixMs) -> String {
-        let claims = (&owner.tenant, &owner.environment, expires_at);
-        format!("{INBOX_TOKEN_PREFIX}{}", self.vault.seal_token(inbox_token_key(recipient), &claims))
     }
 
     /// Returns what `token` allows, if it was issued for this recipient and has not expired.

@@ -46,7 +46,7 @@ async fn a_key_is_scoped_by_caller_and_request_and_lasts_as_long_as_a_sends() {
 #[tokio::test]
 async fn a_token_keeps_only_its_latest_keys() {
     let mut player = Player::new().await;
-    player.step("POST inbox/zoë/token -> token=/token").await;
+    player.step(r#"POST recipients/zoë/token {"can":["inbox"]} -> token=/token"#).await;
     player.step("use token").await;
     let mark_all = async |key: u8| player.call(r#"POST inbox/zoë/mark-all {"state":"read"}"#, &key.to_string()).await;
     for key in 0..=32 {
