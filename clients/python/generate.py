@@ -7,8 +7,6 @@ import sys
 import tempfile
 from pathlib import Path
 
-from released import relax_required, restore_field_order
-
 HERE = Path(__file__).resolve().parent
 # The generator has no form for other bodies than these.
 BODIES = {"application/json", "application/x-www-form-urlencoded", "multipart/form-data", "application/octet-stream"}
@@ -43,7 +41,6 @@ def prepared(document):
     responses = [document["components"]["responses"], *(operation["responses"] for operation in operations)]
     for name in named(responses, schemas, set()):
         schemas[name].pop("enum", None)
-    relax_required(schemas)
     overrides = {"application/openmetrics-text": "text/plain"}
     for operation in operations:
         content = operation.get("requestBody", {}).get("content", {})
@@ -66,7 +63,6 @@ def main():
         command = [sys.executable, "-m", "openapi_python_client", "generate", "--path", source, "--config", config]
         command += ["--meta", "none", "--overwrite", "--fail-on-warning"]
         subprocess.run([*command, "--output-path", HERE / "belfry_client/generated"], check=True)
-    restore_field_order(HERE)
 
 
 if __name__ == "__main__":

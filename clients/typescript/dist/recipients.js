@@ -67,7 +67,7 @@ export class RecipientMethods {
     async readPreferences(recipient, options = {}) {
         return unwrap(await this.api.GET("/v1/preferences/{id}", inWorkspace(recipient, options)));
     }
-    /** Replaces the recipient's general choices, or those in one workspace. */
+    /** Replaces the recipient's general choices, or those in one workspace. Omitted opt-outs are kept. */
     async putPreferences(recipient, preferences, options = {}) {
         return unwrap(await this.api.PUT("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: preferences }));
     }

@@ -61,7 +61,7 @@ export declare abstract class RecipientMethods {
     destinations(recipient: string, { signal }?: CallOptions): AsyncGenerator<Destination>;
     /** Returns the recipient's own choices and, in `effective`, the result for each class and category. */
     readPreferences(recipient: string, options?: WorkspaceOptions): Promise<StoredPreferences>;
-    /** Replaces the recipient's general choices, or those in one workspace. */
+    /** Replaces the recipient's general choices, or those in one workspace. Omitted opt-outs are kept. */
     putPreferences(recipient: string, preferences: Preferences, options?: WorkspaceOptions & ActionOptions): Promise<StoredPreferences>;
     /** Changes the given choices and keeps the others. `null` removes a frequency or the quiet hours. */
     updatePreferences(recipient: string, changes: Preferences, options?: WorkspaceOptions & ActionOptions): Promise<StoredPreferences>;

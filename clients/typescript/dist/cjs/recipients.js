@@ -70,7 +70,7 @@ class RecipientMethods {
     async readPreferences(recipient, options = {}) {
         return (0, calls_js_1.unwrap)(await this.api.GET("/v1/preferences/{id}", inWorkspace(recipient, options)));
     }
-    /** Replaces the recipient's general choices, or those in one workspace. */
+    /** Replaces the recipient's general choices, or those in one workspace. Omitted opt-outs are kept. */
     async putPreferences(recipient, preferences, options = {}) {
         return (0, calls_js_1.unwrap)(await this.api.PUT("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: preferences }));
     }

@@ -34,8 +34,8 @@ class AudienceNotes:
 
     perhaps: list[PerhapsMeant]
     warnings: list[AudienceWarning]
-    damage: RowProblem | Unset = UNSET
     consent: list[ConsentValue] | Unset = UNSET
+    damage: RowProblem | Unset = UNSET
     recipients: AudienceRule | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

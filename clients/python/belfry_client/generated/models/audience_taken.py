@@ -41,12 +41,12 @@ class AudienceTaken:
     broadcast: Broadcast
     filling: list[str]
     unused: list[str]
-    perhaps: list[PerhapsMeant] | Unset = UNSET
     columns: list[AudienceColumn] | Unset = UNSET
-    damage: RowProblem | Unset = UNSET
-    warnings: list[AudienceWarning] | Unset = UNSET
     consent: list[ConsentValue] | Unset = UNSET
+    damage: RowProblem | Unset = UNSET
+    perhaps: list[PerhapsMeant] | Unset = UNSET
     recipients: AudienceRule | Unset = UNSET
+    warnings: list[AudienceWarning] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -25,6 +25,8 @@ class BatchItem:
     """A request to send one notification to one recipient. Give either `template` or `content`, not both.
 
     Attributes:
+        key (str): The item's idempotency key, equivalent to a single request's `Idempotency-Key`.
+        to (Recipient): The recipient and their addresses. At least one address must be usable by a channel.
         brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
         category (str | Unset): The category that the recipient can opt out of, such as `mentions`. It implies its
             class.
@@ -48,7 +50,6 @@ class BatchItem:
         intent_at (datetime.datetime | Unset): When your system decided to send the notification. The request is
             rejected if this is older than the
             deduplication window.
-        key (str | Unset): The item's idempotency key, equivalent to a single request's `Idempotency-Key`.
         metadata (BatchItemMetadata | Unset): Your own metadata; at most 4 KiB of JSON.
         partial (bool | Unset): Skips those of `channels` on which the recipient has no address, instead of refusing the
             request. The response
@@ -59,17 +60,18 @@ class BatchItem:
             the recipient's time zone. At most 90 days ahead; a time
             in the past means now.
         template (str | Unset): The name of a template.
-        to (Recipient | Unset): The recipient and their addresses. At least one address must be usable by a channel.
         unique (str | Unset): A business key. Requests with the same value in the same class are duplicates, whatever
             their `Idempotency-Key`.
         version (int | Unset): With `collapse`: an unsent notification to the same address with a lower version ends as
             superseded.
     """
 
-    class_: str | Unset = UNSET
-    key: str | Unset = UNSET
-    to: Recipient | Unset = UNSET
+    key: str
+    to: Recipient
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
+    class_: str | Unset = UNSET
     collapse: str | Unset = UNSET
     content: Content | Unset = UNSET
     data: BatchItemData | Unset = UNSET
@@ -78,17 +80,19 @@ class BatchItem:
     group: str | Unset = UNSET
     intent_at: datetime.datetime | Unset = UNSET
     metadata: BatchItemMetadata | Unset = UNSET
+    partial: bool | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     send_at: datetime.datetime | LocalSendAt | Unset = UNSET
     template: str | Unset = UNSET
     unique: str | Unset = UNSET
     version: int | Unset = UNSET
-    brand: str | Unset = UNSET
-    category: str | Unset = UNSET
-    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
+        key = self.key
+
+        to = self.to.to_dict()
+
         brand = self.brand
 
         category = self.category
@@ -124,8 +128,6 @@ class BatchItem:
         if not isinstance(self.intent_at, Unset):
             intent_at = self.intent_at.isoformat()
 
-        key = self.key
-
         metadata: dict[str, Any] | Unset = UNSET
         if not isinstance(self.metadata, Unset):
             metadata = self.metadata.to_dict()
@@ -146,17 +148,18 @@ class BatchItem:
 
         template = self.template
 
-        to: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.to, Unset):
-            to = self.to.to_dict()
-
         unique = self.unique
 
         version = self.version
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update({})
+        field_dict.update(
+            {
+                "key": key,
+                "to": to,
+            }
+        )
         if brand is not UNSET:
             field_dict["brand"] = brand
         if category is not UNSET:
@@ -179,8 +182,6 @@ class BatchItem:
             field_dict["group"] = group
         if intent_at is not UNSET:
             field_dict["intent_at"] = intent_at
-        if key is not UNSET:
-            field_dict["key"] = key
         if metadata is not UNSET:
             field_dict["metadata"] = metadata
         if partial is not UNSET:
@@ -193,8 +194,6 @@ class BatchItem:
             field_dict["send_at"] = send_at
         if template is not UNSET:
             field_dict["template"] = template
-        if to is not UNSET:
-            field_dict["to"] = to
         if unique is not UNSET:
             field_dict["unique"] = unique
         if version is not UNSET:
@@ -211,6 +210,10 @@ class BatchItem:
         from ..models.recipient import Recipient  # noqa: PLC0415
 
         d = dict(src_dict)
+        key = d.pop("key")
+
+        to = Recipient.from_dict(d.pop("to"))
+
         brand = d.pop("brand", UNSET)
 
         category = d.pop("category", UNSET)
@@ -260,8 +263,6 @@ class BatchItem:
         else:
             intent_at = datetime.datetime.fromisoformat(_intent_at)
 
-        key = d.pop("key", UNSET)
-
         _metadata = d.pop("metadata", UNSET)
         metadata: BatchItemMetadata | Unset
         if isinstance(_metadata, Unset):
@@ -296,18 +297,13 @@ class BatchItem:
 
         template = d.pop("template", UNSET)
 
-        _to = d.pop("to", UNSET)
-        to: Recipient | Unset
-        if isinstance(_to, Unset):
-            to = UNSET
-        else:
-            to = Recipient.from_dict(_to)
-
         unique = d.pop("unique", UNSET)
 
         version = d.pop("version", UNSET)
 
         batch_item = cls(
+            key=key,
+            to=to,
             brand=brand,
             category=category,
             channels=channels,
@@ -319,14 +315,12 @@ class BatchItem:
             expires_at=expires_at,
             group=group,
             intent_at=intent_at,
-            key=key,
             metadata=metadata,
             partial=partial,
             reference=reference,
             scope=scope,
             send_at=send_at,
             template=template,
-            to=to,
             unique=unique,
             version=version,
         )

@@ -66,21 +66,21 @@ class Broadcast:
     progress: ProgressView
     state: str
     uploading: bool
+    audience: AudienceNotes | Unset = UNSET
     bad: list[RowProblem] | Unset = UNSET
     bad_rows: int | Unset = UNSET
     canary: int | Unset = UNSET
     ended_at: datetime.datetime | Unset = UNSET
     estimated_end: datetime.datetime | Unset = UNSET
+    file_fingerprint: str | Unset = UNSET
     local_time: BroadcastLocalTime | Unset = UNSET
     rate: BroadcastRate | Unset = UNSET
+    rate_limited_by: str | Unset = UNSET
     refused: list[RowProblem] | Unset = UNSET
     rows: int | Unset = UNSET
+    selecting: AudienceSelection | Unset = UNSET
     starts_at: datetime.datetime | Unset = UNSET
     why: str | Unset = UNSET
-    audience: AudienceNotes | Unset = UNSET
-    selecting: AudienceSelection | Unset = UNSET
-    file_fingerprint: str | Unset = UNSET
-    rate_limited_by: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

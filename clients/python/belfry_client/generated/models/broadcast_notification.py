@@ -41,22 +41,22 @@ class BroadcastNotification:
         version (int | Unset):
     """
 
-    class_: str | Unset = UNSET
+    app: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     channels: list[str] | Unset = UNSET
+    class_: str | Unset = UNSET
     collapse: str | Unset = UNSET
     content: BroadcastNotificationContent | Unset = UNSET
     data: BroadcastNotificationData | Unset = UNSET
     expires_at: datetime.datetime | Unset = UNSET
     group: str | Unset = UNSET
     metadata: BroadcastNotificationMetadata | Unset = UNSET
+    partial: bool | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     template: str | Unset = UNSET
     version: int | Unset = UNSET
-    brand: str | Unset = UNSET
-    category: str | Unset = UNSET
-    app: str | Unset = UNSET
-    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         app = self.app

@@ -76,24 +76,24 @@ class BroadcastPreview:
     scheduled: int
     sendable: int
     suppressed: int
-    next_cursor: str | Unset = UNSET
     columns: list[AudienceColumn] | Unset = UNSET
-    literal_placeholders: bool | Unset = UNSET
-    missing_unsubscribe: bool | Unset = UNSET
-    missing_variables: list[str] | Unset = UNSET
-    sendable_ids: list[str] | Unset = UNSET
+    conflicting: int | Unset = UNSET
+    connection_limit: ConnectionLimit | Unset = UNSET
     deadline_ms: int | Unset = UNSET
     duration_ms: int | Unset = UNSET
     expiry_ms: int | Unset = UNSET
     gap_rows: list[RowProblem] | Unset = UNSET
     gaps: int | Unset = UNSET
-    rate_limited_by: str | Unset = UNSET
-    unreachable_links: bool | Unset = UNSET
-    conflicting: int | Unset = UNSET
-    connection_limit: ConnectionLimit | Unset = UNSET
-    sendable_hashes: list[str] | Unset = UNSET
     ids_are_recipients: bool | Unset = UNSET
+    literal_placeholders: bool | Unset = UNSET
+    missing_unsubscribe: bool | Unset = UNSET
+    missing_variables: list[str] | Unset = UNSET
+    next_cursor: str | Unset = UNSET
+    rate_limited_by: str | Unset = UNSET
+    sendable_hashes: list[str] | Unset = UNSET
+    sendable_ids: list[str] | Unset = UNSET
     sms_segments: int | Unset = UNSET
+    unreachable_links: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

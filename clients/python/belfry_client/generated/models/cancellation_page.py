@@ -56,10 +56,10 @@ class CancellationPage:
     in_flight: int
     notifications: int
     out: int
-    next_cursor: str | Unset = UNSET
-    paused_broadcasts: list[str] | Unset = UNSET
     cancelled_triggers: list[str] | Unset = UNSET
     dead_letters: int | Unset = UNSET
+    next_cursor: str | Unset = UNSET
+    paused_broadcasts: list[str] | Unset = UNSET
     runs_cancelled: int | Unset = UNSET
     runs_remaining: int | Unset = UNSET
     runs_remaining_partial: bool | Unset = UNSET

@@ -32,8 +32,8 @@ class ChosenRecipients:
     """
 
     attributes: ChosenRecipientsAttributes | Unset = UNSET
-    topic: str | Unset = UNSET
     if_: str | Unset = UNSET
+    topic: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         attributes: dict[str, Any] | Unset = UNSET

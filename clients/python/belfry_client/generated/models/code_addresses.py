@@ -27,12 +27,12 @@ class CodeAddresses:
         time_zone (str | Unset):
     """
 
+    app: str | Unset = UNSET
     devices: list[Device] | Unset = UNSET
     email: str | Unset = UNSET
     locale: str | Unset = UNSET
     phone: str | Unset = UNSET
     time_zone: str | Unset = UNSET
-    app: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         app = self.app

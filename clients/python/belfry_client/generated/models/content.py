@@ -55,6 +55,7 @@ class Content:
                 template takes `parameters` (a list or an object of strings) and Meta's `components`, or a login `code`.
     """
 
+    alternatives: list[Alternative] | Unset = UNSET
     attachments: list[Attachment] | Unset = UNSET
     bcc: list[str] | Unset = UNSET
     cc: list[str] | Unset = UNSET
@@ -62,13 +63,12 @@ class Content:
     headers: ContentHeaders | Unset = UNSET
     html: str | Unset = UNSET
     push: Push | Unset = UNSET
+    raw_headers: list[RawHeader] | Unset = UNSET
     reply_to: list[str] | Unset = UNSET
     sms: str | Unset = UNSET
     subject: str | Unset = UNSET
     text: str | Unset = UNSET
     webhook: Any | Unset = UNSET
-    alternatives: list[Alternative] | Unset = UNSET
-    raw_headers: list[RawHeader] | Unset = UNSET
     whatsapp: ContentWhatsapp | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:

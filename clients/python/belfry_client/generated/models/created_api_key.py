@@ -48,12 +48,12 @@ class CreatedApiKey:
     namespace: str
     tenant: str
     key: str
-    name: str | Unset = UNSET
-    operator: bool | Unset = UNSET
-    revoked_at: datetime.datetime | Unset = UNSET
     expires_at: datetime.datetime | Unset = UNSET
     last_used_at: datetime.datetime | Unset = UNSET
+    name: str | Unset = UNSET
     only: KeyLimits | Unset = UNSET
+    operator: bool | Unset = UNSET
+    revoked_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

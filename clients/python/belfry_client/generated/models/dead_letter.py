@@ -44,12 +44,12 @@ class DeadLetter:
     channel: str | Unset = UNSET
     class_: str | Unset = UNSET
     event: DeadEvent | Unset = UNSET
+    event_id: str | Unset = UNSET
+    event_type: str | Unset = UNSET
     notification: str | Unset = UNSET
     position: str | Unset = UNSET
     source: str | Unset = UNSET
     state: str | Unset = UNSET
-    event_id: str | Unset = UNSET
-    event_type: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -71,18 +71,18 @@ class Delivery:
     send: int
     slot: str
     state: str
+    clicked_at: datetime.datetime | Unset = UNSET
     device: DeliveryDevice | Unset = UNSET
+    display_state: str | Unset = UNSET
     due_at: datetime.datetime | Unset = UNSET
     ended_at: datetime.datetime | Unset = UNSET
     folded_into: str | Unset = UNSET
     matches: bool | Unset = UNSET
+    message_key: str | Unset = UNSET
+    opened_at: datetime.datetime | Unset = UNSET
     provider_ref: str | Unset = UNSET
     timeline: list[TimelineEntry] | Unset = UNSET
     timeline_left_out: int | Unset = UNSET
-    display_state: str | Unset = UNSET
-    message_key: str | Unset = UNSET
-    clicked_at: datetime.datetime | Unset = UNSET
-    opened_at: datetime.datetime | Unset = UNSET
     unsubscribed_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

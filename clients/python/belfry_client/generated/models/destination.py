@@ -34,8 +34,8 @@ class Destination:
     channel: str
     id: str
     brand: str | Unset = UNSET
-    slack: SlackTarget | Unset = UNSET
     gone: bool | Unset = UNSET
+    slack: SlackTarget | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

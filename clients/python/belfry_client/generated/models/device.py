@@ -33,13 +33,13 @@ class Device:
     """
 
     kind: str
+    activity: str | Unset = UNSET
     app: str | Unset = UNSET
     environment: str | Unset = UNSET
-    subscription: DeviceSubscription | Unset = UNSET
-    token: str | Unset = UNSET
-    activity: str | Unset = UNSET
     previous_token: str | Unset = UNSET
     push_type: str | Unset = UNSET
+    subscription: DeviceSubscription | Unset = UNSET
+    token: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         kind = self.kind

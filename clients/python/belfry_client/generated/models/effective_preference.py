@@ -24,34 +24,34 @@ class EffectivePreference:
     Attributes:
         category (str):
         channels (EffectivePreferenceChannels):
-        required (bool): Whether the class cannot be turned off.
-        channels_in_use (list[str] | Unset): The channels to offer on a settings page: those on which it was sent, and
-            those with a provider that the class,
+        channels_in_use (list[str]): The channels to offer on a settings page: those on which it was sent, and those
+            with a provider that the class,
             its escalation or a workflow uses.
-        class_ (str | Unset): Equal to `category` for a class.
+        class_ (str): Equal to `category` for a class.
+        frequencies (list[str]): The frequencies to offer, if any.
+        frequency (str):
+        receives (EffectivePreferenceReceives):
+        required (bool): Whether the class cannot be turned off.
+        suppressions (list[BlockingSuppression]):
+        title (str): The entry in `titles` for the request's `Accept-Language`, or else its name with spaces for `_` and
+            `-`.
         class_enabled (bool | Unset): False if the recipient has refused the whole class. Absent for a category, for a
             required class, and in a
             workspace that inherits the refusal.
-        frequencies (list[str] | Unset): The frequencies to offer, if any.
-        frequency (str | Unset):
         in_use (bool | Unset): Whether a settings page should list it: false for a class that the tenant does not send
             without a category.
-        receives (EffectivePreferenceReceives | Unset):
-        suppressions (list[BlockingSuppression] | Unset):
-        title (str | Unset): The entry in `titles` for the request's `Accept-Language`, or else its name with spaces for
-            `_` and `-`.
     """
 
     category: str
     channels: EffectivePreferenceChannels
+    channels_in_use: list[str]
+    class_: str
+    frequencies: list[str]
+    frequency: str
+    receives: EffectivePreferenceReceives
     required: bool
-    channels_in_use: list[str] | Unset = UNSET
-    title: str | Unset = UNSET
-    class_: str | Unset = UNSET
-    frequencies: list[str] | Unset = UNSET
-    frequency: str | Unset = UNSET
-    receives: EffectivePreferenceReceives | Unset = UNSET
-    suppressions: list[BlockingSuppression] | Unset = UNSET
+    suppressions: list[BlockingSuppression]
+    title: str
     class_enabled: bool | Unset = UNSET
     in_use: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
@@ -61,36 +61,28 @@ class EffectivePreference:
 
         channels = self.channels.to_dict()
 
-        required = self.required
-
-        channels_in_use: list[str] | Unset = UNSET
-        if not isinstance(self.channels_in_use, Unset):
-            channels_in_use = self.channels_in_use
+        channels_in_use = self.channels_in_use
 
         class_ = self.class_
 
-        class_enabled = self.class_enabled
-
-        frequencies: list[str] | Unset = UNSET
-        if not isinstance(self.frequencies, Unset):
-            frequencies = self.frequencies
+        frequencies = self.frequencies
 
         frequency = self.frequency
 
-        in_use = self.in_use
+        receives = self.receives.to_dict()
 
-        receives: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.receives, Unset):
-            receives = self.receives.to_dict()
+        required = self.required
 
-        suppressions: list[dict[str, Any]] | Unset = UNSET
-        if not isinstance(self.suppressions, Unset):
-            suppressions = []
-            for suppressions_item_data in self.suppressions:
-                suppressions_item = suppressions_item_data.to_dict()
-                suppressions.append(suppressions_item)
+        suppressions = []
+        for suppressions_item_data in self.suppressions:
+            suppressions_item = suppressions_item_data.to_dict()
+            suppressions.append(suppressions_item)
 
         title = self.title
+
+        class_enabled = self.class_enabled
+
+        in_use = self.in_use
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -98,27 +90,20 @@ class EffectivePreference:
             {
                 "category": category,
                 "channels": channels,
+                "channels_in_use": channels_in_use,
+                "class": class_,
+                "frequencies": frequencies,
+                "frequency": frequency,
+                "receives": receives,
                 "required": required,
+                "suppressions": suppressions,
+                "title": title,
             }
         )
-        if channels_in_use is not UNSET:
-            field_dict["channels_in_use"] = channels_in_use
-        if class_ is not UNSET:
-            field_dict["class"] = class_
         if class_enabled is not UNSET:
             field_dict["class_enabled"] = class_enabled
-        if frequencies is not UNSET:
-            field_dict["frequencies"] = frequencies
-        if frequency is not UNSET:
-            field_dict["frequency"] = frequency
         if in_use is not UNSET:
             field_dict["in_use"] = in_use
-        if receives is not UNSET:
-            field_dict["receives"] = receives
-        if suppressions is not UNSET:
-            field_dict["suppressions"] = suppressions
-        if title is not UNSET:
-            field_dict["title"] = title
 
         return field_dict
 
@@ -133,51 +118,44 @@ class EffectivePreference:
 
         channels = EffectivePreferenceChannels.from_dict(d.pop("channels"))
 
+        channels_in_use = cast(list[str], d.pop("channels_in_use"))
+
+        class_ = d.pop("class")
+
+        frequencies = cast(list[str], d.pop("frequencies"))
+
+        frequency = d.pop("frequency")
+
+        receives = EffectivePreferenceReceives.from_dict(d.pop("receives"))
+
         required = d.pop("required")
 
-        channels_in_use = cast(list[str], d.pop("channels_in_use", UNSET))
+        suppressions = []
+        _suppressions = d.pop("suppressions")
+        for suppressions_item_data in _suppressions:
+            suppressions_item = BlockingSuppression.from_dict(suppressions_item_data)
 
-        class_ = d.pop("class", UNSET)
+            suppressions.append(suppressions_item)
+
+        title = d.pop("title")
 
         class_enabled = d.pop("class_enabled", UNSET)
 
-        frequencies = cast(list[str], d.pop("frequencies", UNSET))
-
-        frequency = d.pop("frequency", UNSET)
-
         in_use = d.pop("in_use", UNSET)
-
-        _receives = d.pop("receives", UNSET)
-        receives: EffectivePreferenceReceives | Unset
-        if isinstance(_receives, Unset):
-            receives = UNSET
-        else:
-            receives = EffectivePreferenceReceives.from_dict(_receives)
-
-        _suppressions = d.pop("suppressions", UNSET)
-        suppressions: list[BlockingSuppression] | Unset = UNSET
-        if _suppressions is not UNSET:
-            suppressions = []
-            for suppressions_item_data in _suppressions:
-                suppressions_item = BlockingSuppression.from_dict(suppressions_item_data)
-
-                suppressions.append(suppressions_item)
-
-        title = d.pop("title", UNSET)
 
         effective_preference = cls(
             category=category,
             channels=channels,
-            required=required,
             channels_in_use=channels_in_use,
             class_=class_,
-            class_enabled=class_enabled,
             frequencies=frequencies,
             frequency=frequency,
-            in_use=in_use,
             receives=receives,
+            required=required,
             suppressions=suppressions,
             title=title,
+            class_enabled=class_enabled,
+            in_use=in_use,
         )
 
         effective_preference.additional_properties = d

@@ -30,12 +30,12 @@ class EffectivePreferenceChannels:
     apns: bool | Unset = UNSET
     chat: bool | Unset = UNSET
     email: bool | Unset = UNSET
+    expo: bool | Unset = UNSET
     fcm: bool | Unset = UNSET
     inbox: bool | Unset = UNSET
     sms: bool | Unset = UNSET
     web_push: bool | Unset = UNSET
     webhook: bool | Unset = UNSET
-    expo: bool | Unset = UNSET
     whatsapp: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

@@ -40,9 +40,9 @@ class Email:
     subject: str
     text: str
     to: list[Mailbox]
+    alternatives: list[SentAlternative] | Unset = UNSET
     from_: Mailbox | Unset = UNSET
     html: str | Unset = UNSET
-    alternatives: list[SentAlternative] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -41,14 +41,14 @@ class EndpointSecret:
     signing: str
     key: str
     url: str
+    auth: str | Unset = UNSET
     disabled: str | Unset = UNSET
     disabled_at: datetime.datetime | Unset = UNSET
     failing_since: datetime.datetime | Unset = UNSET
+    header_names: list[str] | Unset = UNSET
     last_failure: EndpointFailure | Unset = UNSET
     not_before: datetime.datetime | Unset = UNSET
     owner_email: str | Unset = UNSET
-    auth: str | Unset = UNSET
-    header_names: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -49,8 +49,8 @@ class Erasure:
     profiles: int
     schedules: int
     suppressions_kept: int
-    replies: int | Unset = UNSET
     knew_no_address: bool | Unset = UNSET
+    replies: int | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

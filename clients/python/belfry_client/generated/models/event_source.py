@@ -38,11 +38,11 @@ class EventSource:
 
     name: str
     lag: int | Unset = UNSET
+    outcomes: EventSourceOutcomes | Unset = UNSET
     paused_by: str | Unset = UNSET
     paused_since: datetime.datetime | Unset = UNSET
-    trouble: str | Unset = UNSET
-    outcomes: EventSourceOutcomes | Unset = UNSET
     routes: list[EventRoute] | Unset = UNSET
+    trouble: str | Unset = UNSET
     unrouted_types: list[UnroutedType] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

@@ -62,17 +62,17 @@ class ExportPage:
     inbox: list[InboxMessage]
     notifications: list[ExportedNotification]
     suppressions: list[Suppression]
+    block: RecipientBlock | Unset = UNSET
+    destinations: list[Destination] | Unset = UNSET
+    guests: list[StoredRecipient] | Unset = UNSET
     next_cursor: str | Unset = UNSET
     preferences: ExportPagePreferences | Unset = UNSET
     recipient: StoredRecipient | Unset = UNSET
+    replies: list[ExportedReply] | Unset = UNSET
     runs: list[ExportedWorkflowRun] | Unset = UNSET
+    step_data: list[ExportedWorkflowStepData] | Unset = UNSET
     topics: list[RecipientTopic] | Unset = UNSET
     triggers: list[ExportedWorkflowTrigger] | Unset = UNSET
-    destinations: list[Destination] | Unset = UNSET
-    step_data: list[ExportedWorkflowStepData] | Unset = UNSET
-    replies: list[ExportedReply] | Unset = UNSET
-    block: RecipientBlock | Unset = UNSET
-    guests: list[StoredRecipient] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

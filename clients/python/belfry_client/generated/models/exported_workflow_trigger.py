@@ -37,8 +37,8 @@ class ExportedWorkflowTrigger:
     id: str
     is_actor: bool
     workflow: str
-    labels: ExportedWorkflowTriggerLabels | Unset = UNSET
     data_withheld: bool | Unset = UNSET
+    labels: ExportedWorkflowTriggerLabels | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

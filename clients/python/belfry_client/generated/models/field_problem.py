@@ -30,10 +30,10 @@ class FieldProblem:
 
     detail: str
     pointer: str
+    code: str | Unset = UNSET
     column: int | Unset = UNSET
     file: str | Unset = UNSET
     line: int | Unset = UNSET
-    code: str | Unset = UNSET
     missing_variable: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

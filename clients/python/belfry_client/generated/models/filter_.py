@@ -47,6 +47,8 @@ class Filter:
     accepted_until: datetime.datetime | Unset = UNSET
     address: str | Unset = UNSET
     asked_by: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     channel: str | Unset = UNSET
     class_: str | Unset = UNSET
     event_id: str | Unset = UNSET
@@ -62,8 +64,6 @@ class Filter:
     trace_id: str | Unset = UNSET
     unique: list[str] | Unset = UNSET
     workflow: str | Unset = UNSET
-    brand: str | Unset = UNSET
-    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         accepted_from: str | Unset = UNSET

@@ -39,8 +39,8 @@ class GuestRecipient:
     locale: None | str | Unset = UNSET
     name: None | str | Unset = UNSET
     phone: None | str | Unset = UNSET
-    time_zone: None | str | Unset = UNSET
     sequence: int | None | Unset = UNSET
+    time_zone: None | str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.guest_recipient_attributes_type_0 import GuestRecipientAttributesType0  # noqa: PLC0415

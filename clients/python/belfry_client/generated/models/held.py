@@ -44,12 +44,12 @@ class Held:
     has_more: bool
     held: int
     sample: list[HeldDelivery]
+    holds_runs_and_schedules: bool | Unset = UNSET
     newest_due: datetime.datetime | Unset = UNSET
     next_cursor: str | Unset = UNSET
     oldest_due: datetime.datetime | Unset = UNSET
-    restored_at: datetime.datetime | Unset = UNSET
-    holds_runs_and_schedules: bool | Unset = UNSET
     paused_broadcasts: list[PausedBroadcast] | Unset = UNSET
+    restored_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -35,9 +35,9 @@ class ImportedDevice:
     activity: str | Unset = UNSET
     app: str | Unset = UNSET
     environment: str | Unset = UNSET
+    push_type: str | Unset = UNSET
     subscription: ImportedDeviceSubscription | Unset = UNSET
     token: str | Unset = UNSET
-    push_type: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         id = self.id

@@ -50,8 +50,8 @@ class ImportedRecipient:
     name: None | str | Unset = UNSET
     phone: None | str | Unset = UNSET
     preferences: Preferences | Unset = UNSET
-    time_zone: None | str | Unset = UNSET
     sequence: int | None | Unset = UNSET
+    time_zone: None | str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.imported_recipient_attributes_type_0 import ImportedRecipientAttributesType0  # noqa: PLC0415

@@ -32,8 +32,8 @@ class InboxGroup:
     read: int
     snoozed: int
     unread: int
-    brand: str | Unset = UNSET
     app: str | Unset = UNSET
+    brand: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -23,11 +23,11 @@ class InboxMarkAll:
     """
 
     state: str
+    app: str | Unset = UNSET
     brand: str | Unset = UNSET
     category: str | Unset = UNSET
     class_: str | Unset = UNSET
     up_to: str | Unset = UNSET
-    app: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         state = self.state

@@ -42,8 +42,8 @@ class InlineRecipient:
     locale: None | str | Unset = UNSET
     name: None | str | Unset = UNSET
     phone: None | str | Unset = UNSET
-    time_zone: None | str | Unset = UNSET
     sequence: int | None | Unset = UNSET
+    time_zone: None | str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.inline_recipient_attributes_type_0 import InlineRecipientAttributesType0  # noqa: PLC0415

@@ -43,9 +43,9 @@ class MessageType0:
     text: str
     to: list[Mailbox]
     kind: MessageType0Kind
+    alternatives: list[SentAlternative] | Unset = UNSET
     from_: Mailbox | Unset = UNSET
     html: str | Unset = UNSET
-    alternatives: list[SentAlternative] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

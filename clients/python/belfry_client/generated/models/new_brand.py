@@ -38,12 +38,12 @@ class NewBrand:
     name: str
     color: str | Unset = UNSET
     data: NewBrandData | Unset = UNSET
+    defaults: WorkspaceDefaults | Unset = UNSET
     footer: str | Unset = UNSET
     from_: str | Unset = UNSET
     logo_url: str | Unset = UNSET
     reply_to: str | Unset = UNSET
     sms_from: str | Unset = UNSET
-    defaults: WorkspaceDefaults | Unset = UNSET
     workspace: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:

@@ -39,9 +39,9 @@ class NewBroadcast:
     notification: BroadcastNotification
     canary: int | Unset = UNSET
     local_time: BroadcastLocalTime | Unset = UNSET
+    partial: bool | Unset = UNSET
     rate: BroadcastRate | Unset = UNSET
     starts_at: datetime.datetime | Unset = UNSET
-    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         name = self.name

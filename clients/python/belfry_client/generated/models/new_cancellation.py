@@ -31,8 +31,8 @@ class NewCancellation:
     filter_: Filter
     cursor: str | Unset = UNSET
     dry_run: bool | Unset = UNSET
-    why: str | Unset = UNSET
     runs: bool | Unset = UNSET
+    why: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         filter_ = self.filter_.to_dict()

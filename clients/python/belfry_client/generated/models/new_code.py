@@ -39,13 +39,13 @@ class NewCode:
 
     purpose: str
     recipient: str
+    binding: str | Unset = UNSET
+    brand: str | Unset = UNSET
     channels: list[CodeChannel] | Unset = UNSET
     data: NewCodeData | Unset = UNSET
     reference: str | Unset = UNSET
     template: str | Unset = UNSET
     to: CodeAddresses | Unset = UNSET
-    brand: str | Unset = UNSET
-    binding: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         purpose = self.purpose

@@ -30,11 +30,11 @@ class NewEndpoint:
     """
 
     url: str
+    auth: NewEndpointAuth | Unset = UNSET
+    headers: NewEndpointHeaders | Unset = UNSET
     owner_email: str | Unset = UNSET
     secret: str | Unset = UNSET
     signing: str | Unset = UNSET
-    auth: NewEndpointAuth | Unset = UNSET
-    headers: NewEndpointHeaders | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         url = self.url

@@ -18,8 +18,8 @@ class NewInboxToken:
         lasts (str | Unset): The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
     """
 
-    lasts: str | Unset = UNSET
     brand: str | Unset = UNSET
+    lasts: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         brand = self.brand

@@ -34,12 +34,12 @@ class NewKey:
 
     can: list[str] | Unset = UNSET
     environment: str | Unset = UNSET
+    expires_at: datetime.datetime | Unset = UNSET
     name: str | Unset = UNSET
     namespace: str | Unset = UNSET
+    only: NewKeyLimits | Unset = UNSET
     same_as: str | Unset = UNSET
     tenant: str | Unset = UNSET
-    expires_at: datetime.datetime | Unset = UNSET
-    only: NewKeyLimits | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         can: list[str] | Unset = UNSET

@@ -25,6 +25,7 @@ class NewNotification:
     """A request to send one notification to one recipient. Give either `template` or `content`, not both.
 
     Attributes:
+        to (Recipient): The recipient and their addresses. At least one address must be usable by a channel.
         brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
         category (str | Unset): The category that the recipient can opt out of, such as `mentions`. It implies its
             class.
@@ -59,16 +60,17 @@ class NewNotification:
             the recipient's time zone. At most 90 days ahead; a time
             in the past means now.
         template (str | Unset): The name of a template.
-        to (Recipient | Unset): The recipient and their addresses. At least one address must be usable by a channel.
         unique (str | Unset): A business key. Requests with the same value in the same class are duplicates, whatever
             their `Idempotency-Key`.
         version (int | Unset): With `collapse`: an unsent notification to the same address with a lower version ends as
             superseded.
     """
 
-    class_: str | Unset = UNSET
-    to: Recipient | Unset = UNSET
+    to: Recipient
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
+    class_: str | Unset = UNSET
     collapse: str | Unset = UNSET
     content: Content | Unset = UNSET
     data: NewNotificationData | Unset = UNSET
@@ -77,17 +79,17 @@ class NewNotification:
     group: str | Unset = UNSET
     intent_at: datetime.datetime | Unset = UNSET
     metadata: NewNotificationMetadata | Unset = UNSET
+    partial: bool | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     send_at: datetime.datetime | LocalSendAt | Unset = UNSET
     template: str | Unset = UNSET
     unique: str | Unset = UNSET
     version: int | Unset = UNSET
-    brand: str | Unset = UNSET
-    category: str | Unset = UNSET
-    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
+        to = self.to.to_dict()
+
         brand = self.brand
 
         category = self.category
@@ -143,17 +145,17 @@ class NewNotification:
 
         template = self.template
 
-        to: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.to, Unset):
-            to = self.to.to_dict()
-
         unique = self.unique
 
         version = self.version
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update({})
+        field_dict.update(
+            {
+                "to": to,
+            }
+        )
         if brand is not UNSET:
             field_dict["brand"] = brand
         if category is not UNSET:
@@ -188,8 +190,6 @@ class NewNotification:
             field_dict["send_at"] = send_at
         if template is not UNSET:
             field_dict["template"] = template
-        if to is not UNSET:
-            field_dict["to"] = to
         if unique is not UNSET:
             field_dict["unique"] = unique
         if version is not UNSET:
@@ -206,6 +206,8 @@ class NewNotification:
         from ..models.recipient import Recipient  # noqa: PLC0415
 
         d = dict(src_dict)
+        to = Recipient.from_dict(d.pop("to"))
+
         brand = d.pop("brand", UNSET)
 
         category = d.pop("category", UNSET)
@@ -289,18 +291,12 @@ class NewNotification:
 
         template = d.pop("template", UNSET)
 
-        _to = d.pop("to", UNSET)
-        to: Recipient | Unset
-        if isinstance(_to, Unset):
-            to = UNSET
-        else:
-            to = Recipient.from_dict(_to)
-
         unique = d.pop("unique", UNSET)
 
         version = d.pop("version", UNSET)
 
         new_notification = cls(
+            to=to,
             brand=brand,
             category=category,
             channels=channels,
@@ -318,7 +314,6 @@ class NewNotification:
             scope=scope,
             send_at=send_at,
             template=template,
-            to=to,
             unique=unique,
             version=version,
         )

@@ -24,9 +24,9 @@ class NewPreferencesLink:
             now.
     """
 
+    brand: str | Unset = UNSET
     locale: str | Unset = UNSET
     until: datetime.datetime | Unset = UNSET
-    brand: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         brand = self.brand

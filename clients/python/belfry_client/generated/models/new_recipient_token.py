@@ -22,9 +22,9 @@ class NewRecipientToken:
     """
 
     can: list[str]
-    lasts: str | Unset = UNSET
-    brand: str | Unset = UNSET
     app: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    lasts: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         can = self.can

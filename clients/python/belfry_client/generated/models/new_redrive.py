@@ -36,11 +36,11 @@ class NewRedrive:
     ids: list[str] | Unset = UNSET
     include: list[str] | Unset = UNSET
     kind: str | Unset = UNSET
+    provider: str | Unset = UNSET
     rate: int | Unset = 100
     reason: str | Unset = UNSET
     since: str | Unset = UNSET
     source: str | Unset = UNSET
-    provider: str | Unset = UNSET
     until: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:

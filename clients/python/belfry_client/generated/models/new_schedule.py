@@ -25,6 +25,9 @@ class NewSchedule:
         cron (str): Minute, hour, day of the month, month and day of the week, as in a crontab: numbers, names (`mon-
             fri`), lists,
             ranges and steps; or `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`. `L` is the last day of the month.
+        time_zone (str): The IANA time zone of the cron times. A local time skipped by a clock change runs at the moment
+            of the change;
+            one that occurs twice runs at its first occurrence.
         enabled (bool | Unset): `false` pauses the schedule, as `/pause` does. If absent, an existing schedule keeps its
             state and a new one is
             active.
@@ -32,9 +35,6 @@ class NewSchedule:
         notification (ScheduledNotification | Unset): The notification to send on each run. It has the same format as
             the body of `POST /v1/notifications`, without the fields that set the timing or identify the notification. At
             most 32 KiB.
-        time_zone (str | Unset): The IANA time zone of the cron times. A local time skipped by a clock change runs at
-            the moment of the change;
-            one that occurs twice runs at its first occurrence.
         topic (str | Unset): Sends `notification`, which then has no `to`, to those who subscribe to this topic at each
             run.
         trigger (NewScheduleTrigger | Unset): With `workflow`: the trigger, as `POST /v1/workflows/{name}/trigger`
@@ -44,17 +44,19 @@ class NewSchedule:
     """
 
     cron: str
-    notification: ScheduledNotification | Unset = UNSET
-    time_zone: str | Unset = UNSET
+    time_zone: str
     enabled: bool | Unset = UNSET
     missed: MissedRuns | Unset = UNSET
-    until: datetime.datetime | Unset = UNSET
+    notification: ScheduledNotification | Unset = UNSET
     topic: str | Unset = UNSET
     trigger: NewScheduleTrigger | Unset = UNSET
+    until: datetime.datetime | Unset = UNSET
     workflow: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         cron = self.cron
+
+        time_zone = self.time_zone
 
         enabled = self.enabled
 
@@ -65,8 +67,6 @@ class NewSchedule:
         notification: dict[str, Any] | Unset = UNSET
         if not isinstance(self.notification, Unset):
             notification = self.notification.to_dict()
-
-        time_zone = self.time_zone
 
         topic = self.topic
 
@@ -85,6 +85,7 @@ class NewSchedule:
         field_dict.update(
             {
                 "cron": cron,
+                "time_zone": time_zone,
             }
         )
         if enabled is not UNSET:
@@ -93,8 +94,6 @@ class NewSchedule:
             field_dict["missed"] = missed
         if notification is not UNSET:
             field_dict["notification"] = notification
-        if time_zone is not UNSET:
-            field_dict["time_zone"] = time_zone
         if topic is not UNSET:
             field_dict["topic"] = topic
         if trigger is not UNSET:
@@ -115,6 +114,8 @@ class NewSchedule:
         d = dict(src_dict)
         cron = d.pop("cron")
 
+        time_zone = d.pop("time_zone")
+
         enabled = d.pop("enabled", UNSET)
 
         _missed = d.pop("missed", UNSET)
@@ -130,8 +131,6 @@ class NewSchedule:
             notification = UNSET
         else:
             notification = ScheduledNotification.from_dict(_notification)
-
-        time_zone = d.pop("time_zone", UNSET)
 
         topic = d.pop("topic", UNSET)
 
@@ -153,10 +152,10 @@ class NewSchedule:
 
         new_schedule = cls(
             cron=cron,
+            time_zone=time_zone,
             enabled=enabled,
             missed=missed,
             notification=notification,
-            time_zone=time_zone,
             topic=topic,
             trigger=trigger,
             until=until,

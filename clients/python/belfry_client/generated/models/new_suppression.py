@@ -37,13 +37,13 @@ class NewSuppression:
 
     address: str
     channel: SuppressedChannel
+    brand: str | Unset = UNSET
     category: str | Unset = UNSET
+    keep_longer: bool | Unset = UNSET
     kind: SuppressionAsked | Unset = UNSET
     note: str | Unset = UNSET
-    until: datetime.datetime | Unset = UNSET
-    keep_longer: bool | Unset = UNSET
-    brand: str | Unset = UNSET
     restore_token: str | Unset = UNSET
+    until: datetime.datetime | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         address = self.address

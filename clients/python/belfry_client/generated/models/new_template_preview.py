@@ -34,16 +34,16 @@ class NewTemplatePreview:
         version (str | Unset): `live`, `latest`, `base` or a version id.
     """
 
+    actor: PreviewPerson | Unset = UNSET
+    actors: list[PreviewPerson] | Unset = UNSET
     brand: Any | Unset = UNSET
     channel: str | Unset = UNSET
     data: NewTemplatePreviewData | Unset = UNSET
     files: NewTemplatePreviewFiles | Unset = UNSET
     locale: str | Unset = UNSET
+    recipient: PreviewPerson | Unset = UNSET
     time_zone: str | Unset = UNSET
     version: str | Unset = UNSET
-    actor: PreviewPerson | Unset = UNSET
-    actors: list[PreviewPerson] | Unset = UNSET
-    recipient: PreviewPerson | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         actor: dict[str, Any] | Unset = UNSET

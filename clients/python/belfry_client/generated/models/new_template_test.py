@@ -34,15 +34,15 @@ class NewTemplateTest:
         version (str | Unset): `live`, `latest`, `base` or a version id.
     """
 
+    actor: PreviewPerson | Unset = UNSET
+    actors: list[PreviewPerson] | Unset = UNSET
     brand: str | Unset = UNSET
     data: NewTemplateTestData | Unset = UNSET
     files: NewTemplateTestFiles | Unset = UNSET
     locale: str | Unset = UNSET
+    recipient: PreviewPerson | Unset = UNSET
     to: str | Unset = UNSET
     version: str | Unset = UNSET
-    actor: PreviewPerson | Unset = UNSET
-    actors: list[PreviewPerson] | Unset = UNSET
-    recipient: PreviewPerson | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         actor: dict[str, Any] | Unset = UNSET

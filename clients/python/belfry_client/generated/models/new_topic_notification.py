@@ -66,10 +66,12 @@ class NewTopicNotification:
                 superseded.
     """
 
-    class_: str | Unset = UNSET
     actor: InlineRecipient | str | Unset = UNSET
+    app: str | Unset = UNSET
     brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
+    class_: str | Unset = UNSET
     collapse: str | Unset = UNSET
     content: Content | Unset = UNSET
     data: NewTopicNotificationData | Unset = UNSET
@@ -78,14 +80,12 @@ class NewTopicNotification:
     expires_at: datetime.datetime | Unset = UNSET
     group: str | Unset = UNSET
     metadata: NewTopicNotificationMetadata | Unset = UNSET
+    partial: bool | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     send_at: datetime.datetime | LocalSendAt | Unset = UNSET
     template: str | Unset = UNSET
     version: int | Unset = UNSET
-    category: str | Unset = UNSET
-    app: str | Unset = UNSET
-    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415

@@ -64,18 +64,18 @@ class NewTrigger:
 
     to: TriggerAudience
     actor: InlineRecipient | str | Unset = UNSET
+    attachments: list[Attachment] | Unset = UNSET
+    bcc: list[str] | Unset = UNSET
     brand: str | Unset = UNSET
     cancel_key: str | Unset = UNSET
+    cc: list[str] | Unset = UNSET
     data: NewTriggerData | Unset = UNSET
     exclude: list[str] | Unset = UNSET
-    attachments: list[Attachment] | Unset = UNSET
-    partial: bool | Unset = UNSET
-    replace: bool | Unset = UNSET
-    bcc: list[str] | Unset = UNSET
-    cc: list[str] | Unset = UNSET
     group: str | Unset = UNSET
     metadata: NewTriggerMetadata | Unset = UNSET
+    partial: bool | Unset = UNSET
     reference: str | Unset = UNSET
+    replace: bool | Unset = UNSET
     scope: str | Unset = UNSET
     sequence: int | Unset = UNSET
     start_at: datetime.datetime | Unset = UNSET

@@ -30,9 +30,9 @@ class NewWithdrawal:
     cancel_key: str | Unset = UNSET
     idempotency_key: str | Unset = UNSET
     notification: str | Unset = UNSET
+    sequence: int | Unset = UNSET
     trigger: str | Unset = UNSET
     workflow: str | Unset = UNSET
-    sequence: int | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         cancel_key = self.cancel_key

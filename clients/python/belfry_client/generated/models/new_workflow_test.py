@@ -37,16 +37,16 @@ class NewWorkflowTest:
     """
 
     actor: Any | Unset = UNSET
+    bcc: list[str] | Unset = UNSET
     brand: str | Unset = UNSET
+    cc: list[str] | Unset = UNSET
     data: NewWorkflowTestData | Unset = UNSET
     definition: NewWorkflowTestDefinition | Unset = UNSET
-    to: Any | Unset = UNSET
-    bcc: list[str] | Unset = UNSET
-    cc: list[str] | Unset = UNSET
     group: str | Unset = UNSET
     metadata: NewWorkflowTestMetadata | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
+    to: Any | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         actor = self.actor

@@ -74,26 +74,26 @@ class Notification:
     repeats: int
     state: str
     asked_by: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     collapse: str | Unset = UNSET
     digest: str | Unset = UNSET
+    display_state: str | Unset = UNSET
     event_id: str | Unset = UNSET
     gathered: list[str] | Unset = UNSET
     group: str | Unset = UNSET
+    in_digests: list[str] | Unset = UNSET
     left_out: list[LeftOut] | Unset = UNSET
     metadata: NotificationMetadata | Unset = UNSET
     recipient: str | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     send_at: datetime.datetime | Unset = UNSET
+    skipped_channels: NotificationSkippedChannels | Unset = UNSET
     template: Template | Unset = UNSET
     traceparent: str | Unset = UNSET
     version: int | Unset = UNSET
-    brand: str | Unset = UNSET
-    display_state: str | Unset = UNSET
-    in_digests: list[str] | Unset = UNSET
     workflow: SendingStep | Unset = UNSET
-    category: str | Unset = UNSET
-    skipped_channels: NotificationSkippedChannels | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -44,12 +44,12 @@ class Preferences:
     """
 
     categories: PreferencesCategories | Unset = UNSET
+    class_enabled: PreferencesClassEnabled | Unset = UNSET
     every: Switches | Unset = UNSET
     frequency: PreferencesFrequency | Unset = UNSET
     quiet_hours: None | QuietHours | Unset = UNSET
-    unset: list[SwitchName] | Unset = UNSET
-    class_enabled: PreferencesClassEnabled | Unset = UNSET
     row_only: PreferencesRowOnly | Unset = UNSET
+    unset: list[SwitchName] | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.quiet_hours import QuietHours  # noqa: PLC0415

@@ -28,15 +28,15 @@ class PreferencesForm:
         unmute (str | Unset): A topic to unmute.
     """
 
-    shown: list[str] | Unset = UNSET
-    on: list[str] | Unset = UNSET
-    mute: str | Unset = UNSET
-    topics_after: str | Unset = UNSET
-    unmute: str | Unset = UNSET
     frequency: list[str] | Unset = UNSET
+    mute: str | Unset = UNSET
+    on: list[str] | Unset = UNSET
     quiet_end: str | Unset = UNSET
     quiet_start: str | Unset = UNSET
+    shown: list[str] | Unset = UNSET
     time_zone: str | Unset = UNSET
+    topics_after: str | Unset = UNSET
+    unmute: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -34,13 +34,13 @@ class Profile:
     """
 
     attributes: ProfileAttributes | Unset = UNSET
+    avatar_url: str | Unset = UNSET
     email: str | Unset = UNSET
     locale: str | Unset = UNSET
-    phone: str | Unset = UNSET
-    time_zone: str | Unset = UNSET
-    avatar_url: str | Unset = UNSET
     name: str | Unset = UNSET
+    phone: str | Unset = UNSET
     sequence: int | Unset = UNSET
+    time_zone: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         attributes: dict[str, Any] | Unset = UNSET

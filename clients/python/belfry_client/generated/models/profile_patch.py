@@ -40,8 +40,8 @@ class ProfilePatch:
     locale: None | str | Unset = UNSET
     name: None | str | Unset = UNSET
     phone: None | str | Unset = UNSET
-    time_zone: None | str | Unset = UNSET
     sequence: int | None | Unset = UNSET
+    time_zone: None | str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.profile_patch_attributes_type_0 import ProfilePatchAttributesType0  # noqa: PLC0415

@@ -30,8 +30,8 @@ class PublishedTemplate:
     name: str
     version: str
     warnings: list[TemplateWarning]
-    previous: None | str | Unset = UNSET
     lint: list[LintFinding] | Unset = UNSET
+    previous: None | str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

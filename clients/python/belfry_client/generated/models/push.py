@@ -65,11 +65,13 @@ class Push:
     actions: list[PushAction] | Unset = UNSET
     apns: PushApns | Unset = UNSET
     badge: int | Unset = UNSET
+    badge_from: str | Unset = UNSET
     body: str | Unset = UNSET
     body_args: list[str] | Unset = UNSET
     body_key: str | Unset = UNSET
     category: str | Unset = UNSET
     data: PushData | Unset = UNSET
+    expo: PushExpo | Unset = UNSET
     fcm: PushFcm | Unset = UNSET
     image: str | Unset = UNSET
     link: str | Unset = UNSET
@@ -82,8 +84,6 @@ class Push:
     title_key: str | Unset = UNSET
     urgency: PushUrgency | Unset = UNSET
     web_push: PushWebPush | Unset = UNSET
-    expo: PushExpo | Unset = UNSET
-    badge_from: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         actions: list[dict[str, Any]] | Unset = UNSET

@@ -33,6 +33,8 @@ class Recipient:
         webhook (str | Unset): A URL, or `endpoint:` followed by the name of a registered endpoint.
     """
 
+    activity: str | Unset = UNSET
+    app: str | Unset = UNSET
     chat: str | Unset = UNSET
     devices: list[Device] | Unset = UNSET
     email: str | Unset = UNSET
@@ -41,8 +43,6 @@ class Recipient:
     recipient: str | Unset = UNSET
     time_zone: str | Unset = UNSET
     webhook: str | Unset = UNSET
-    activity: str | Unset = UNSET
-    app: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         activity = self.activity

@@ -28,8 +28,8 @@ class RecipientToken:
     expires_at: datetime.datetime
     recipient: str
     token: str
-    brand: str | Unset = UNSET
     app: str | Unset = UNSET
+    brand: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -41,17 +41,17 @@ class RunStep:
     name: str
     outcome: str
     sentence: str
+    arm: int | Unset = UNSET
     at: datetime.datetime | Unset = UNSET
+    clicked_at: datetime.datetime | Unset = UNSET
     delivered_at: datetime.datetime | Unset = UNSET
+    event: str | Unset = UNSET
     failed_at: datetime.datetime | Unset = UNSET
     notification: str | Unset = UNSET
-    seen_at: datetime.datetime | Unset = UNSET
-    sent_at: datetime.datetime | Unset = UNSET
-    arm: int | Unset = UNSET
-    clicked_at: datetime.datetime | Unset = UNSET
-    event: str | Unset = UNSET
     opened_at: datetime.datetime | Unset = UNSET
     response: Any | Unset = UNSET
+    seen_at: datetime.datetime | Unset = UNSET
+    sent_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

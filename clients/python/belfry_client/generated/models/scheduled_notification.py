@@ -57,23 +57,23 @@ class ScheduledNotification:
                 superseded.
     """
 
-    class_: str | Unset = UNSET
-    to: Recipient | Unset = UNSET
+    app: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
+    class_: str | Unset = UNSET
     collapse: str | Unset = UNSET
     content: Content | Unset = UNSET
     data: ScheduledNotificationData | Unset = UNSET
     digest: str | Unset = UNSET
     group: str | Unset = UNSET
     metadata: ScheduledNotificationMetadata | Unset = UNSET
+    partial: bool | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     template: str | Unset = UNSET
+    to: Recipient | Unset = UNSET
     version: int | Unset = UNSET
-    brand: str | Unset = UNSET
-    category: str | Unset = UNSET
-    app: str | Unset = UNSET
-    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         app = self.app

@@ -29,15 +29,15 @@ class ScheduledSummary:
     """
 
     class_: str
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     group: str | Unset = UNSET
     recipient: str | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     template: str | Unset = UNSET
-    brand: str | Unset = UNSET
     topic: str | Unset = UNSET
     workflow: str | Unset = UNSET
-    category: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -55,14 +55,18 @@ class Search:
     accepted_until: datetime.datetime | Unset = UNSET
     address: str | Unset = UNSET
     asked_by: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
     channel: str | Unset = UNSET
     class_: str | Unset = UNSET
     cursor: str | Unset = UNSET
     event_id: str | Unset = UNSET
     except_classes: list[str] | Unset = UNSET
     group: str | Unset = UNSET
+    include_addresses: bool | Unset = UNSET
     keys: list[str] | Unset = UNSET
     limit: int | Unset = UNSET
+    missed: bool | Unset = UNSET
     provider_ref: str | Unset = UNSET
     recipient: str | Unset = UNSET
     reference: str | Unset = UNSET
@@ -72,10 +76,6 @@ class Search:
     trace_id: str | Unset = UNSET
     unique: list[str] | Unset = UNSET
     workflow: str | Unset = UNSET
-    brand: str | Unset = UNSET
-    category: str | Unset = UNSET
-    include_addresses: bool | Unset = UNSET
-    missed: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         accepted_from: str | Unset = UNSET

@@ -36,12 +36,12 @@ class StoredDevice:
     registered_at: datetime.datetime
     standing: str
     token: str
+    activity: str | Unset = UNSET
     app: str | Unset = UNSET
     environment: str | Unset = UNSET
     fault: str | Unset = UNSET
-    since: datetime.datetime | Unset = UNSET
-    activity: str | Unset = UNSET
     push_type: str | Unset = UNSET
+    since: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

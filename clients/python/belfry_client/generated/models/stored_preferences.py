@@ -28,10 +28,12 @@ class StoredPreferences:
 
     Attributes:
         categories (StoredPreferencesCategories): By category or class. It also shows the values in `row_only`.
+        consents (list[Consent]): The latest 50, oldest first.
         effective (list[EffectivePreference]): The result for every class and category.
         every (Switches): On/off settings by channel. A more specific setting takes precedence, and an omitted one falls
             back to a more
             general one.
+        frequency (StoredPreferencesFrequency):
         recipient (str):
         brand (str | Unset): The workspace whose settings these are. Absent for the general ones.
         changed_at (datetime.datetime | Unset): When the preferences last changed. Absent if the recipient has none.
@@ -39,9 +41,7 @@ class StoredPreferences:
             on the preferences page, or
             `recipient` if they made it with their token. `erasure` marks the opt-outs that an erasure kept.
             Not shown to the holder of a token.
-        consents (list[Consent] | Unset): The latest 50, oldest first.
         effective_quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
-        frequency (StoredPreferencesFrequency | Unset):
         quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
         row_only (StoredPreferencesRowOnly | Unset): The settings in `categories` that apply to their own row only.
             Absent before version 0.5.
@@ -50,22 +50,27 @@ class StoredPreferences:
     """
 
     categories: StoredPreferencesCategories
+    consents: list[Consent]
     effective: list[EffectivePreference]
     every: Switches
+    frequency: StoredPreferencesFrequency
     recipient: str
+    brand: str | Unset = UNSET
     changed_at: datetime.datetime | Unset = UNSET
     changed_by: str | Unset = UNSET
-    brand: str | Unset = UNSET
-    consents: list[Consent] | Unset = UNSET
     effective_quiet_hours: QuietHours | Unset = UNSET
-    frequency: StoredPreferencesFrequency | Unset = UNSET
     quiet_hours: QuietHours | Unset = UNSET
-    workspaces: list[str] | Unset = UNSET
     row_only: StoredPreferencesRowOnly | Unset = UNSET
+    workspaces: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         categories = self.categories.to_dict()
+
+        consents = []
+        for consents_item_data in self.consents:
+            consents_item = consents_item_data.to_dict()
+            consents.append(consents_item)
 
         effective = []
         for effective_item_data in self.effective:
@@ -73,6 +78,8 @@ class StoredPreferences:
             effective.append(effective_item)
 
         every = self.every.to_dict()
+
+        frequency = self.frequency.to_dict()
 
         recipient = self.recipient
 
@@ -84,20 +91,9 @@ class StoredPreferences:
 
         changed_by = self.changed_by
 
-        consents: list[dict[str, Any]] | Unset = UNSET
-        if not isinstance(self.consents, Unset):
-            consents = []
-            for consents_item_data in self.consents:
-                consents_item = consents_item_data.to_dict()
-                consents.append(consents_item)
-
         effective_quiet_hours: dict[str, Any] | Unset = UNSET
         if not isinstance(self.effective_quiet_hours, Unset):
             effective_quiet_hours = self.effective_quiet_hours.to_dict()
-
-        frequency: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.frequency, Unset):
-            frequency = self.frequency.to_dict()
 
         quiet_hours: dict[str, Any] | Unset = UNSET
         if not isinstance(self.quiet_hours, Unset):
@@ -116,8 +112,10 @@ class StoredPreferences:
         field_dict.update(
             {
                 "categories": categories,
+                "consents": consents,
                 "effective": effective,
                 "every": every,
+                "frequency": frequency,
                 "recipient": recipient,
             }
         )
@@ -127,12 +125,8 @@ class StoredPreferences:
             field_dict["changed_at"] = changed_at
         if changed_by is not UNSET:
             field_dict["changed_by"] = changed_by
-        if consents is not UNSET:
-            field_dict["consents"] = consents
         if effective_quiet_hours is not UNSET:
             field_dict["effective_quiet_hours"] = effective_quiet_hours
-        if frequency is not UNSET:
-            field_dict["frequency"] = frequency
         if quiet_hours is not UNSET:
             field_dict["quiet_hours"] = quiet_hours
         if row_only is not UNSET:
@@ -155,6 +149,13 @@ class StoredPreferences:
         d = dict(src_dict)
         categories = StoredPreferencesCategories.from_dict(d.pop("categories"))
 
+        consents = []
+        _consents = d.pop("consents")
+        for consents_item_data in _consents:
+            consents_item = Consent.from_dict(consents_item_data)
+
+            consents.append(consents_item)
+
         effective = []
         _effective = d.pop("effective")
         for effective_item_data in _effective:
@@ -163,6 +164,8 @@ class StoredPreferences:
             effective.append(effective_item)
 
         every = Switches.from_dict(d.pop("every"))
+
+        frequency = StoredPreferencesFrequency.from_dict(d.pop("frequency"))
 
         recipient = d.pop("recipient")
 
@@ -177,28 +180,12 @@ class StoredPreferences:
 
         changed_by = d.pop("changed_by", UNSET)
 
-        _consents = d.pop("consents", UNSET)
-        consents: list[Consent] | Unset = UNSET
-        if _consents is not UNSET:
-            consents = []
-            for consents_item_data in _consents:
-                consents_item = Consent.from_dict(consents_item_data)
-
-                consents.append(consents_item)
-
         _effective_quiet_hours = d.pop("effective_quiet_hours", UNSET)
         effective_quiet_hours: QuietHours | Unset
         if isinstance(_effective_quiet_hours, Unset):
             effective_quiet_hours = UNSET
         else:
             effective_quiet_hours = QuietHours.from_dict(_effective_quiet_hours)
-
-        _frequency = d.pop("frequency", UNSET)
-        frequency: StoredPreferencesFrequency | Unset
-        if isinstance(_frequency, Unset):
-            frequency = UNSET
-        else:
-            frequency = StoredPreferencesFrequency.from_dict(_frequency)
 
         _quiet_hours = d.pop("quiet_hours", UNSET)
         quiet_hours: QuietHours | Unset
@@ -218,15 +205,15 @@ class StoredPreferences:
 
         stored_preferences = cls(
             categories=categories,
+            consents=consents,
             effective=effective,
             every=every,
+            frequency=frequency,
             recipient=recipient,
             brand=brand,
             changed_at=changed_at,
             changed_by=changed_by,
-            consents=consents,
             effective_quiet_hours=effective_quiet_hours,
-            frequency=frequency,
             quiet_hours=quiet_hours,
             row_only=row_only,
             workspaces=workspaces,

@@ -35,12 +35,12 @@ class StoredRecipient:
     devices: list[StoredDevice]
     id: str
     attributes: StoredRecipientAttributes | Unset = UNSET
+    avatar_url: str | Unset = UNSET
     email: str | Unset = UNSET
     locale: str | Unset = UNSET
+    name: str | Unset = UNSET
     phone: str | Unset = UNSET
     time_zone: str | Unset = UNSET
-    avatar_url: str | Unset = UNSET
-    name: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

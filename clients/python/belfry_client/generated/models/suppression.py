@@ -45,13 +45,13 @@ class Suppression:
     kind: str
     origin: str
     since: datetime.datetime
+    brand: str | Unset = UNSET
     category: str | Unset = UNSET
+    except_: list[Resubscription] | Unset = UNSET
     note: str | Unset = UNSET
+    restore_token: str | Unset = UNSET
     sender: str | Unset = UNSET
     until: datetime.datetime | Unset = UNSET
-    brand: str | Unset = UNSET
-    except_: list[Resubscription] | Unset = UNSET
-    restore_token: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -34,13 +34,13 @@ class Switches:
     apns: bool | Unset = UNSET
     chat: bool | Unset = UNSET
     email: bool | Unset = UNSET
+    expo: bool | Unset = UNSET
     fcm: bool | Unset = UNSET
     inbox: bool | Unset = UNSET
     push: bool | Unset = UNSET
     sms: bool | Unset = UNSET
     web_push: bool | Unset = UNSET
     webhook: bool | Unset = UNSET
-    expo: bool | Unset = UNSET
     whatsapp: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:

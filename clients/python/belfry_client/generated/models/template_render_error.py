@@ -25,8 +25,8 @@ class TemplateRenderError:
     file: str
     line: int
     message: str
-    pointer: None | str | Unset = UNSET
     missing_variable: str | Unset = UNSET
+    pointer: None | str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -68,14 +68,14 @@ class Trigger:
     actor: str | Unset = UNSET
     brand: str | Unset = UNSET
     cancelled_at: datetime.datetime | Unset = UNSET
-    invalid_profiles: TriggerInvalidProfiles | Unset = UNSET
     group: str | Unset = UNSET
+    invalid_profiles: TriggerInvalidProfiles | Unset = UNSET
     metadata: TriggerMetadata | Unset = UNSET
     reference: str | Unset = UNSET
     scope: str | Unset = UNSET
     sequence: int | Unset = UNSET
-    superseded: bool | Unset = UNSET
     start_at: datetime.datetime | Unset = UNSET
+    superseded: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

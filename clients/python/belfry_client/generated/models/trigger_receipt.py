@@ -39,8 +39,8 @@ class TriggerReceipt:
     workflow: str
     invalid_profiles: TriggerReceiptInvalidProfiles | Unset = UNSET
     sequence: int | Unset = UNSET
-    superseded: bool | Unset = UNSET
     start_at: datetime.datetime | Unset = UNSET
+    superseded: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

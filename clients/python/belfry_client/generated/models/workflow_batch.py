@@ -34,9 +34,9 @@ class WorkflowBatch:
 
     window: str
     drop_if: str | Unset = UNSET
+    drop_muted: bool | Unset = UNSET
     key: str | Unset = UNSET
     max_items: int | Unset = UNSET
-    drop_muted: bool | Unset = UNSET
     rebatch: bool | Unset = UNSET
     windows: WorkflowBatchWindows | Unset = UNSET
 

@@ -38,8 +38,8 @@ class WorkflowCancellation:
     runs_pending: int
     triggers: int
     unfinished_fan_outs: int
-    messages_cancelled: int | Unset = UNSET
     messages_already_sent: int | Unset = UNSET
+    messages_cancelled: int | Unset = UNSET
     messages_in_flight: int | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 

@@ -33,11 +33,11 @@ class WorkflowDefinition:
 
     class_: str
     steps: list[WorkflowStep]
-    description: str | Unset = UNSET
-    zone: str | Unset = UNSET
     category: str | Unset = UNSET
+    description: str | Unset = UNSET
     exit_on: list[str] | Unset = UNSET
     keep_messages: bool | Unset = UNSET
+    zone: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         class_ = self.class_

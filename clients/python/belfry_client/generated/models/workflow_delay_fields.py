@@ -31,9 +31,9 @@ class WorkflowDelayFields:
     after: str | Unset = UNSET
     before: str | Unset = UNSET
     duration: str | Unset = UNSET
+    if_past: str | Unset = UNSET
     local_time: str | Unset = UNSET
     until: str | Unset = UNSET
-    if_past: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         after = self.after

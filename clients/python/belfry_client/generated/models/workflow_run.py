@@ -56,13 +56,13 @@ class WorkflowRun:
     trigger: str
     version: str
     workflow: str
+    continued_in: list[str] | Unset = UNSET
     current_step: str | Unset = UNSET
     ended_at: datetime.datetime | Unset = UNSET
     error: RunFailure | Unset = UNSET
     merged_into: str | Unset = UNSET
-    waiting_until: datetime.datetime | Unset = UNSET
-    continued_in: list[str] | Unset = UNSET
     unreached: Unreached | Unset = UNSET
+    waiting_until: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -29,13 +29,13 @@ class WorkflowSend:
     """
 
     template: str
+    app: str | Unset = UNSET
+    category: str | Unset = UNSET
     channels: list[str] | Unset = UNSET
     class_: str | Unset = UNSET
-    category: str | Unset = UNSET
     collapse: str | Unset = UNSET
-    version: str | Unset = UNSET
-    app: str | Unset = UNSET
     expires_at: str | Unset = UNSET
+    version: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         template = self.template

@@ -44,13 +44,13 @@ class WorkflowStep:
 
     name: str
     batch: WorkflowBatch | Unset = UNSET
+    branch: list[WorkflowArm] | Unset = UNSET
     delay: str | Unset | WorkflowDelayFields = UNSET
+    fetch: WorkflowFetch | Unset = UNSET
     if_: str | Unset = UNSET
     send: WorkflowSend | Unset = UNSET
     stop_if: str | Unset = UNSET
     throttle: WorkflowThrottle | Unset = UNSET
-    branch: list[WorkflowArm] | Unset = UNSET
-    fetch: WorkflowFetch | Unset = UNSET
     wait_for: WorkflowWait | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:

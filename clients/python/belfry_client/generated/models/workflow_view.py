@@ -41,10 +41,10 @@ class WorkflowView:
     name: str
     origin: str
     version: str
-    updated_at: datetime.datetime | Unset = UNSET
-    updated_by: str | Unset = UNSET
     problems: list[str] | Unset = UNSET
     source: WorkflowViewSource | Unset = UNSET
+    updated_at: datetime.datetime | Unset = UNSET
+    updated_by: str | Unset = UNSET
     warnings: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
