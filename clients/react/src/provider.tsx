@@ -17,7 +17,7 @@ export type BelfryProviderProps = ClientOptions & {
 interface BelfryContext {
   client: BelfryClient;
   theme: Theme;
-  texts: Required<Texts>;
+  texts: Texts;
   locale: string | undefined;
 }
 

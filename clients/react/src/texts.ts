@@ -1,4 +1,5 @@
-const baseTexts = {
+/** Every text that the components show or announce. Replace any of them through the provider's `texts`. */
+export const defaultTexts = {
   inboxTitle: "Notifications",
   bellLabel: (unreadCount: number) => (unreadCount > 0 ? `Notifications, ${unreadCount} unread` : "Notifications"),
   unreadAnnouncement: (unreadCount: number) => `${unreadCount} unread`,
@@ -42,10 +43,7 @@ const baseTexts = {
   loadFailed: "This could not be loaded.",
   saveFailed: "Your change was not saved. Try again.",
   retry: "Try again",
-};
 
-/** Optional in `Texts`, so that a complete translation for version 0.2 still compiles. */
-const optionalTexts = {
   tabsLabel: "Categories",
   completed: "Done",
   snooze: "Snooze",
@@ -107,7 +105,4 @@ const optionalTexts = {
   slackTooManyChannels: "No more channels can be added. Deselect one first.",
 };
 
-/** Every text that the components show or announce. Replace any of them through the provider's `texts`. */
-export const defaultTexts = { ...baseTexts, ...optionalTexts };
-
-export type Texts = typeof baseTexts & Partial<typeof optionalTexts>;
+export type Texts = typeof defaultTexts;

@@ -118,19 +118,16 @@ test("preferences save each switch, lock required classes, and mute and leave to
 });
 
 const emailOff = (name: string) => ({ [name]: { email: false } });
-for (const { name, classes, hasRowOnly = true, label = "Marketing: Email", patch } of [
+for (const { name, classes, label = "Marketing: Email", patch } of [
   { name: "a class beside its categories", patch: { row_only: emailOff("marketing") } },
   { name: "a class named with a category", classes: ["marketing", "news"], patch: { row_only: emailOff("marketing") } },
-  { name: "a class named alone", classes: ["marketing"], patch: { categories: emailOff("marketing"), row_only: {} } },
+  { name: "a class named alone", classes: ["marketing"], patch: { categories: emailOff("marketing") } },
   { name: "a category", label: "News: Email", patch: { row_only: emailOff("news") } },
   { name: "a whole class", label: "Turn off all: Marketing", patch: { class_enabled: { marketing: false } } },
-  { name: "a class on 0.4", hasRowOnly: false, patch: { categories: emailOff("marketing") } },
-  { name: "a whole class on 0.4", hasRowOnly: false, label: "Turn off all: Marketing", patch: { categories: { marketing: { all: false } } } },
 ]) {
   test(`an opt-out says what it covers: ${name}`, async (t) => {
     const mock = await start(t);
     const row = () => ({ required: false, channels: { email: true }, channels_in_use: ["email"], class: "marketing" });
-    mock.hasRowOnly = hasRowOnly;
     mock.classes = [
       { ...row(), category: "marketing", title: "Marketing", class_enabled: true },
       { ...row(), category: "news", title: "News" },
@@ -168,16 +165,6 @@ test("a snoozed message has a filter of its own until its snooze is ended", asyn
   await press("End snooze: Hello");
   screen.getByText("1 unread");
   await waitFor(() => assert.equal(mock.messages[0]?.snoozed_until, undefined));
-});
-
-test("a 0.2 server gets no controls that it cannot save", async (t) => {
-  const mock = await start(t);
-  mock.release = "0.2";
-  mock.deliver("Hello");
-  render(app(mock, [<Inbox key="list" variant="inline" />, <Preferences key="settings" />]));
-  await screen.findByLabelText("Put away: Hello");
-  assert.equal((await screen.findByLabelText<HTMLInputElement>("Comments: Email")).checked, true);
-  assert.equal(screen.queryAllByLabelText(/Snooze|Quiet hours|Frequency/).length, 0);
 });
 
 test("an avatar falls back to initials, and a completed action cannot be repeated", async (t) => {

@@ -88,39 +88,36 @@ test("without a subscriber, marking all as read includes what has arrived since 
   }
 });
 
-test("a failed request for the counts does not make a current server look like version 0.2", async (t) => {
+test("a failed request for the counts fails the load", async (t) => {
   const mock = await MockBelfry.start(t);
   mock.deliver("a");
   mock.intercept = (request) => (request.endsWith("/counts") ? 404 : undefined);
   const { inbox } = createClient({ ...mock.options, onError: () => {} });
-  assert.deepEqual([await inbox.refresh(), inbox.getSnapshot().isLegacy], [false, false]);
+  assert.equal(await inbox.refresh(), false);
 });
 
-for (const release of ["current", "rollback", "0.2"] as const) {
-  test(`categories are listed, counted and marked beyond the loaded page (${release})`, async (t) => {
-    const mock = await MockBelfry.start(t);
-    mock.release = release;
-    for (const id of ["a", "b", "c"]) mock.deliver(id, {}, { class: id === "c" ? "comments" : "mentions" });
-    const onError = t.mock.fn();
-    const { inbox } = createClient({ ...mock.options, pageSize: 1, onError });
-    const categories = ["mentions", "reviews"];
-    const key = listKey("all", categories);
-    const counts = () => [countUnread(inbox.getSnapshot(), categories), countUnread(inbox.getSnapshot())];
-    inbox.watch(key);
-    t.after(inbox.onMessage(() => {}));
-    const { lists, isLegacy } = await until(t, inbox, ({ connection }) => connection === "live");
-    assert.deepEqual([lists[key]?.messages.map(({ id }) => id), lists[key]?.hasMore, counts()], [["b"], true, [2, 3]]);
-    const marked = inbox.markCategoriesRead(categories);
-    assert.deepEqual([counts(), await marked, counts()], [[0, 1], true, [0, 1]]);
-    assert.deepEqual(
-      mock.messages.map(({ state }) => state),
-      ["unread", "read", "read"],
-    );
-    mock.deliver("d", {}, { class: "reviews" });
-    await until(t, inbox, ({ unreadCount }) => unreadCount === 2);
-    assert.deepEqual([counts(), isLegacy, onError.mock.callCount()], [[1, 2], release !== "current", 0]);
-  });
-}
+test("categories are listed, counted and marked beyond the loaded page", async (t) => {
+  const mock = await MockBelfry.start(t);
+  for (const id of ["a", "b", "c"]) mock.deliver(id, {}, { class: id === "c" ? "comments" : "mentions" });
+  const onError = t.mock.fn();
+  const { inbox } = createClient({ ...mock.options, pageSize: 1, onError });
+  const categories = ["mentions", "reviews"];
+  const key = listKey("all", categories);
+  const counts = () => [countUnread(inbox.getSnapshot(), categories), countUnread(inbox.getSnapshot())];
+  inbox.watch(key);
+  t.after(inbox.onMessage(() => {}));
+  const { lists } = await until(t, inbox, ({ connection }) => connection === "live");
+  assert.deepEqual([lists[key]?.messages.map(({ id }) => id), lists[key]?.hasMore, counts()], [["b"], true, [2, 3]]);
+  const marked = inbox.markCategoriesRead(categories);
+  assert.deepEqual([counts(), await marked, counts()], [[0, 1], true, [0, 1]]);
+  assert.deepEqual(
+    mock.messages.map(({ state }) => state),
+    ["unread", "read", "read"],
+  );
+  mock.deliver("d", {}, { class: "reviews" });
+  await until(t, inbox, ({ unreadCount }) => unreadCount === 2);
+  assert.deepEqual([counts(), onError.mock.callCount()], [[1, 2], 0]);
+});
 
 test("marking all as read spares a message that arrives after the click", async (t) => {
   const { mock, inbox } = await connect(t, ["a"]);

@@ -17,10 +17,10 @@ interface Scope {
 }
 
 function effective(category: string, title: string, required: boolean, channels: Record<string, boolean>) {
-  return { category, title, required, channels, channels_in_use: Object.keys(channels) };
+  return { category, class: category, title, required, channels, channels_in_use: Object.keys(channels) };
 }
 
-type Effective = ReturnType<typeof effective> & { class?: string; class_enabled?: boolean };
+type Effective = ReturnType<typeof effective> & { class_enabled?: boolean };
 
 export class MockBelfry {
   url = "";
@@ -33,10 +33,6 @@ export class MockBelfry {
     effective("comments", "Comments", false, { email: true, apns: false, fcm: true, inbox: true }),
     effective("unused", "Unused", false, {}),
   ];
-  /** `rollback` is a current server whose inboxes are still in the format of 0.2. */
-  release: "current" | "rollback" | "0.2" = "current";
-  /** Servers before 0.5 have no `row_only`. */
-  hasRowOnly = true;
   /** The body of each change to the preferences. */
   readonly patches: unknown[] = [];
   /** These three belong to `comments`. */
@@ -85,7 +81,7 @@ export class MockBelfry {
 
   deliver(title: string, content: Message["content"] = {}, fields: Partial<Message> = {}): void {
     const created_at = new Date(Date.UTC(2026, 0, 1) + this.#version).toISOString();
-    const category = this.release === "0.2" ? undefined : (fields.class ?? "comments");
+    const category = fields.class ?? "comments";
     const message = { id: title, notification: "ntf_1", class: "comments", created_at, content: { title, ...content } };
     this.messages.unshift({ ...message, category, state: "unread", ...fields });
     this.notify();
@@ -109,24 +105,16 @@ export class MockBelfry {
     return this.messages.filter((message) => recipient === "ann" && (!brand || message.brand === brand));
   }
 
-  /** The status with which an older server refuses a request that it does not support. */
-  #refusal(url: string): number | undefined {
-    if (!/counts|mark-all|snooze|complete|category=/.test(url)) return undefined;
-    return { current: undefined, rollback: 409, "0.2": 404 }[this.release];
-  }
-
   #preferences() {
-    if (this.release === "0.2") return { effective: this.classes };
     const { suppressions, frequency, frequencies, quietHours } = this;
     const blocked = Object.fromEntries(suppressions.map(({ channel }) => [channel, false]));
     const effective = this.classes.map((item) =>
       item.category === "comments"
-        ? { ...item, receives: { ...item.channels, ...blocked }, suppressions, frequency, frequencies }
-        : { ...item, receives: item.channels },
+        ? { ...item, in_use: true, receives: { ...item.channels, ...blocked }, suppressions, frequency, frequencies }
+        : { ...item, in_use: true, receives: item.channels, suppressions: [], frequency: "instant", frequencies: [] },
     );
     const hours = quietHours ?? this.generalQuietHours;
-    const row_only = this.hasRowOnly ? {} : undefined;
-    return { effective, row_only, quiet_hours: quietHours, effective_quiet_hours: hours && { time_zone: "UTC", ...hours } };
+    return { effective, quiet_hours: quietHours, effective_quiet_hours: hours && { time_zone: "UTC", ...hours } };
   }
 
   #sendVersion(stream: ServerResponse, scope: Scope): void {
@@ -143,7 +131,7 @@ export class MockBelfry {
     // A read is answered from the state before any delay, as if the response were slow to arrive.
     const respond = () => JSON.stringify(this.#route(name, scope, searchParams, body));
     const early = isAuthorized && request.method === "GET" ? respond() : undefined;
-    const interception = isAuthorized ? (this.#refusal(request.url ?? "") ?? this.intercept(name)) : 401;
+    const interception = isAuthorized ? this.intercept(name) : 401;
     this.requests.push(name);
     this.#events.emit("activity");
     const failure = (await interception) ?? (early === "null" && 404);

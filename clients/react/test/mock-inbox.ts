@@ -15,7 +15,7 @@ interface Change {
 const folderOf = (message: Message) => (message.snoozed_until ? "snoozed" : message.state);
 
 const inCategories = (messages: Message[], names?: string | null) =>
-  messages.filter(({ category = "" }) => !names || names.split(",").includes(category));
+  messages.filter(({ category }) => !names || names.split(",").includes(category));
 
 export const countIn = (messages: Message[], folder: string) =>
   messages.filter((message) => folderOf(message) === folder).length;

@@ -43,7 +43,6 @@ export function InboxPanel({
   const { messages, unreadCount, status } = inbox;
   const hasSnoozed = filter === "snoozed" || inbox.counts.some(({ snoozed }) => snoozed > 0);
   const filters: readonly ListFilter[] = hasSnoozed ? [...FILTERS, "snoozed"] : FILTERS;
-  const canSnooze = showSnooze && !inbox.isLegacy;
   return (
     <>
       <div className="belfry-inbox-header">
@@ -101,7 +100,7 @@ export function InboxPanel({
         {messages.length > 0 && (
           <ul className="belfry-list">
             {messages.map((message) => (
-              <MessageItem key={message.id} message={message} filter={filter} canSnooze={canSnooze} {...itemProps} />
+              <MessageItem key={message.id} message={message} filter={filter} canSnooze={showSnooze} {...itemProps} />
             ))}
           </ul>
         )}

@@ -10,12 +10,11 @@ const overnight = (): QuietHours => ({
   time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone,
 });
 
-/** The recipient's own quiet hours. Shows nothing if the server does not support them. */
+/** The recipient's own quiet hours. */
 export function QuietHoursSetting() {
   const { texts } = useBelfry();
   const { quietHours, inheritsQuietHours, setQuietHours } = usePreferences();
   const descriptionId = useId();
-  if (quietHours === undefined) return null;
   return (
     <div className="belfry-row belfry-quiet-hours" role="group" aria-label={texts.quietHoursTitle}>
       <div className="belfry-row-title">

@@ -2,7 +2,7 @@
 
 import { type CSSProperties, useCallback, useEffect, useRef, useState } from "react";
 
-import { type Categories, categoryOf, includesCategory, type Message } from "../core/inbox-data.js";
+import { type Categories, includesCategory, type Message } from "../core/inbox-data.js";
 import { useInbox, useOnMessage } from "../hooks.js";
 import { useBelfry } from "../provider.js";
 import { MessageContent, type MessageHandlers, titleOf } from "./message-content.js";
@@ -27,7 +27,7 @@ export function Toasts({ categories = [], durationMs = 6_000, className = "", st
   const [ids, setIds] = useState<string[]>([]);
   const previousFocus = useRef<HTMLElement | null>(null);
   useOnMessage((message) => {
-    if (includesCategory(categories, categoryOf(message))) setIds((current) => [...current, message.id]);
+    if (includesCategory(categories, message.category)) setIds((current) => [...current, message.id]);
   });
   const remove = useCallback((id: string) => setIds((current) => current.filter((other) => other !== id)), []);
   // A toast ends for good when its message is read or leaves the list, as it does when the workspace changes.

@@ -26,8 +26,8 @@ export interface Message {
   id: string;
   notification: string;
   class: string;
-  /** Absent if the server is version 0.2. */
-  category?: string;
+  /** The message's category, or else its class. */
+  category: string;
   brand?: string;
   actor?: Actor;
   state: MessageState;
@@ -64,8 +64,6 @@ export interface InboxData {
   unreadCount: number;
   /** Includes the messages that are not loaded. */
   counts: readonly CategoryCounts[];
-  /** Whether the inbox is in the format of version 0.2, which cannot snooze messages or complete actions. */
-  isLegacy: boolean;
   connection: "connecting" | "live" | "reconnecting";
 }
 
@@ -78,8 +76,6 @@ export function parseListKey(key: ListKey): { filter: ListFilter; categories: Ca
   const [filter, ...categories] = key.split(",");
   return { filter: filter as ListFilter, categories };
 }
-
-export const categoryOf = (message: Message): string => message.category ?? message.class;
 
 export function includesCategory(categories: Categories, category: string): boolean {
   return categories.length === 0 || categories.includes(category);
@@ -110,7 +106,7 @@ export function withEdit(inbox: InboxData, isSelected: (message: Message) => boo
     if (!isSelected(message)) return message;
     const edited = { ...message, ...edit(message) };
     const gain = (folder: ListFilter) => Number(folderOf(edited) === folder) - Number(folderOf(message) === folder);
-    differences.set(message.id, { category: categoryOf(message), unread: gain("unread"), snoozed: gain("snoozed") });
+    differences.set(message.id, { category: message.category, unread: gain("unread"), snoozed: gain("snoozed") });
     return edited;
   };
   const lists: InboxData["lists"] = {};
@@ -125,7 +121,7 @@ export function withEdit(inbox: InboxData, isSelected: (message: Message) => boo
 /** Returns the inbox after all unread messages in the categories have been read. */
 export function withAllRead(inbox: InboxData, categories: Categories): InboxData {
   const isSelected = (message: Message) =>
-    folderOf(message) === "unread" && includesCategory(categories, categoryOf(message));
+    folderOf(message) === "unread" && includesCategory(categories, message.category);
   return {
     ...withEdit(inbox, isSelected, () => ({ state: "read" })),
     counts: inbox.counts.map((item) => (includesCategory(categories, item.category) ? { ...item, unread: 0 } : item)),

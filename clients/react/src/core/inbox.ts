@@ -1,5 +1,5 @@
 import { Arrivals } from "./arrivals.js";
-import { fetchCounts, fetchLegacyList, fetchList, type InboxPage, type ListQuery, MAX_PAGE_SIZE } from "./inbox-api.js";
+import { fetchCounts, fetchList, type InboxPage, type ListQuery, MAX_PAGE_SIZE } from "./inbox-api.js";
 import {
   type Categories,
   type InboxData,
@@ -35,7 +35,7 @@ export class InboxStore extends Store<InboxData> {
   #loadedEventId?: string;
 
   constructor(session: Session, onError: ErrorListener, pageSize: number, backoff: Backoff, streamWhileHidden = false) {
-    super(session, onError, { lists: {}, unreadCount: 0, counts: [], isLegacy: false, connection: "connecting" });
+    super(session, onError, { lists: {}, unreadCount: 0, counts: [], connection: "connecting" });
     if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE_SIZE) {
       throw new RangeError(`Belfry: \`pageSize\` must be an integer from 1 to ${MAX_PAGE_SIZE}.`);
     }
@@ -89,15 +89,11 @@ export class InboxStore extends Store<InboxData> {
   readonly markCategoriesRead = async (categories: Categories): Promise<boolean> => {
     const isCurrent = this.isActive && this.getSnapshot().status === "ready";
     if (!isCurrent && !(await this.refresh())) return false;
-    const { lists, isLegacy } = this.getSnapshot();
+    const { lists } = this.getSnapshot();
     const body = { state: "read", up_to: lists.all?.messages[0]?.id, category: categories.join(",") || undefined };
     return this.write(
       (inbox) => withAllRead(inbox, categories),
-      async () => {
-        if (!isLegacy) return this.#send("mark-all", body);
-        const { data } = await fetchLegacyList(this.session, { filter: "unread", categories, limit: MAX_PAGE_SIZE });
-        return this.#send("state", { ids: data.map(({ id }) => id), state: "read" });
-      },
+      () => this.#send("mark-all", body),
     );
   };
 
@@ -139,26 +135,26 @@ export class InboxStore extends Store<InboxData> {
   }
 
   protected async load() {
-    const previous = this.getSnapshot();
     // This list comes first, so that nothing is older than its event id.
     const newest = await fetchList(this.session, this.#mainView);
-    const { counts, isLegacy } = await fetchCounts(this.session, newest, previous.isLegacy || !previous.lists.all);
-    const fetchPage = (query: ListQuery) => (isLegacy ? fetchLegacyList : fetchList)(this.session, query);
+    const counts = await fetchCounts(this.session);
     const lists: InboxData["lists"] = {};
     for (const [key, view] of [...this.#views]) {
-      const page = view === this.#mainView ? newest : await fetchPage(view);
+      const page = view === this.#mainView ? newest : await fetchList(this.session, view);
       lists[key] = { messages: page.data, hasMore: page.has_more };
     }
     if (this.#messageListeners.size > 0 && !this.#isCaughtUp) {
       // These can return to the list, and may be newer than all that it has now.
-      const hidden = (["archived", "snoozed"] as const).map((filter) => fetchPage({ filter, limit: this.#pageSize }));
+      const hidden = (["archived", "snoozed"] as const).map((filter) =>
+        fetchList(this.session, { filter, limit: this.#pageSize }),
+      );
       for (const { data } of await Promise.all(hidden)) this.#arrivals.skip(data);
     }
     const recent = await this.#withUnlistedArrivals(newest);
     return (inbox: InboxData) => {
       this.#loadedEventId = newest.last_event_id;
       this.#announce(recent);
-      return { ...inbox, lists, counts, isLegacy, unreadCount: newest.unread };
+      return { ...inbox, lists, counts, unreadCount: newest.unread };
     };
   }
 

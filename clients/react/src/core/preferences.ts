@@ -53,17 +53,14 @@ export interface ClassPreference {
 export interface PreferencesData {
   /** Sorted by name, with the required classes last. */
   classes: readonly ClassPreference[];
-  /** The quiet hours that apply: `null` for none, and absent if the server is version 0.2. */
-  quietHours?: QuietHours | null;
+  /** The quiet hours that apply: `null` for none. */
+  quietHours: QuietHours | null;
   /** Whether they are the recipient's general ones, which a workspace can replace but not turn off. */
-  inheritsQuietHours?: boolean;
+  inheritsQuietHours: boolean;
 }
 
 export interface SetChannelOptions {
-  /**
-   * For a class: `true` changes only its messages that have no category, and `false` covers its categories too. Without
-   * it, a class covers its categories only if it is `unused`.
-   */
+  /** For a class: changes only its messages that have no category. By default, a class covers its categories too. */
   rowOnly?: boolean;
 }
 
@@ -74,27 +71,22 @@ interface PreferencesResponse {
     required: boolean;
     channels: Record<string, boolean>;
     channels_in_use: string[];
-    in_use?: boolean;
-    class?: string;
+    in_use: boolean;
+    class: string;
     class_enabled?: boolean;
-    receives?: Record<string, boolean>;
-    suppressions?: Suppression[];
-    frequency?: Frequency;
-    frequencies?: Frequency[];
+    receives: Record<string, boolean>;
+    suppressions: Suppression[];
+    frequency: Frequency;
+    frequencies: Frequency[];
   }[];
-  /** Absent before version 0.5. */
-  row_only?: object;
   quiet_hours?: QuietHours | null;
   effective_quiet_hours?: QuietHours | null;
 }
 
 /** A recipient's preferences, by class and channel. */
 export class PreferencesStore extends Store<PreferencesData> {
-  /** Whether the server knows `row_only` and `class_enabled`. Unknown until it has answered. */
-  #hasExplicitFields?: boolean;
-
   constructor(session: Session, onError: ErrorListener) {
-    super(session, onError, { classes: [] });
+    super(session, onError, { classes: [], quietHours: null, inheritsQuietHours: false });
   }
 
   /** Turns one class or category on or off on one channel. Turning it on also undoes the recipient's unsubscribe. */
@@ -113,8 +105,7 @@ export class PreferencesStore extends Store<PreferencesData> {
       item.required ? {} : { [field]: { ...item[field], [channel]: enabled } },
     );
     const categories = { [name]: { [channel]: enabled } };
-    if (rowOnly === undefined) return this.#patch(change, { categories });
-    return this.#patch(change, rowOnly ? { row_only: categories } : { categories, row_only: {} }, { categories });
+    return this.#patch(change, rowOnly ? { row_only: categories } : { categories });
   };
 
   /** Turns a class off with all its categories and channels, including later ones, or restores what was there. */
@@ -122,7 +113,6 @@ export class PreferencesStore extends Store<PreferencesData> {
     this.#patch(
       withClass(name, () => ({ enabled })),
       { class_enabled: { [name]: enabled } },
-      enabled ? { unset: [{ category: name, channel: "all" }] } : { categories: { [name]: { all: false } } },
     );
 
   readonly setFrequency = (name: string, frequency: Frequency): Promise<boolean> =>
@@ -135,18 +125,13 @@ export class PreferencesStore extends Store<PreferencesData> {
   readonly setQuietHours = (quietHours: QuietHours | null): Promise<boolean> =>
     this.#patch((data) => ({ ...data, quietHours, inheritsQuietHours: false }), { quiet_hours: quietHours });
 
-  /** A server before version 0.5 gets `legacyBody`, if there is one. */
-  #patch(change: (data: PreferencesData) => PreferencesData, body: object, legacyBody?: object): Promise<boolean> {
-    return this.write(change, async () => {
-      if (legacyBody && this.#hasExplicitFields === undefined) await this.load();
-      return this.load({ method: "PATCH", body: this.#hasExplicitFields ? body : (legacyBody ?? body) });
-    });
+  #patch(change: (data: PreferencesData) => PreferencesData, body: object): Promise<boolean> {
+    return this.write(change, () => this.load({ method: "PATCH", body }));
   }
 
   protected async load(request?: { method: string; body: unknown }, suffix = "") {
     const response = await this.session.json<PreferencesResponse>(`preferences/{id}${suffix}`, request);
     const { effective } = response;
-    this.#hasExplicitFields = response.row_only !== undefined;
     // The effective hours always name a zone, and saving that would stop them following the profile's.
     const quietHours = response.quiet_hours ?? response.effective_quiet_hours ?? null;
     const items = effective.map(toClassPreference);
@@ -158,9 +143,8 @@ export class PreferencesStore extends Store<PreferencesData> {
         offered.includes(item) || (item.enabled !== undefined && offered.some(({ parent }) => parent === item.name)),
     );
     classes.sort((left, right) => Number(left.required) - Number(right.required));
-    const isLegacy = !effective.some(({ receives }) => receives);
     const inheritsQuietHours = quietHours !== null && !response.quiet_hours;
-    return (): PreferencesData => (isLegacy ? { classes } : { classes, quietHours, inheritsQuietHours });
+    return (): PreferencesData => ({ classes, quietHours, inheritsQuietHours });
   }
 
   protected override async run(signal: AbortSignal): Promise<void> {
@@ -197,7 +181,7 @@ function byChannel(inUse: string[], switches: Record<string, boolean>): ClassPre
 }
 
 function toClassPreference(effective: PreferencesResponse["effective"][number]): ClassPreference {
-  const { category, title, required, receives = effective.channels, suppressions, frequency, frequencies } = effective;
+  const { category, title, required, receives, suppressions, frequency, frequencies } = effective;
   const channels = byChannel(effective.channels_in_use, receives);
   const otherAddresses = byChannel(effective.channels_in_use, effective.channels);
   return {
@@ -205,10 +189,10 @@ function toClassPreference(effective: PreferencesResponse["effective"][number]):
     title,
     required,
     channels,
-    ...(effective.in_use === false || Object.keys(channels).length === 0 ? { unused: true } : {}),
-    ...(effective.class && effective.class !== category ? { parent: effective.class } : {}),
+    ...(!effective.in_use || Object.keys(channels).length === 0 ? { unused: true } : {}),
+    ...(effective.class !== category ? { parent: effective.class } : {}),
     ...(effective.class_enabled === undefined ? {} : { enabled: effective.class_enabled }),
-    ...(suppressions?.length ? { suppressions, otherAddresses } : {}),
-    ...(frequencies && frequencies.length > 1 ? { frequency, frequencies } : {}),
+    ...(suppressions.length > 0 ? { suppressions, otherAddresses } : {}),
+    ...(frequencies.length > 1 ? { frequency, frequencies } : {}),
   };
 }
