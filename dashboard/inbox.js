@@ -160,7 +160,7 @@
     async #load(signal) {
       const page = await (await this.#ask("?limit=200", { signal })).json();
       this.#messages = new Map(page.data.reverse().map((message) => [message.id, message]));
-      this.#unlisted = Math.max(0, page.unread - this.#unread().length);
+      this.#unlisted = page.has_more ? Math.max(0, page.unread - this.#unread().length) : 0;
       this.#hasMore = page.has_more;
       this.#loadedId = Number(page.last_event_id);
       this.#draw();
@@ -187,8 +187,7 @@
           if (event !== "unread") continue;
           // An event does not say where a message beyond the loaded page belongs.
           if (this.#hasMore) isStale ||= Number(id) > this.#loadedId;
-          // An inbox in the format of version 0.2 has no events for removals.
-          else isStale ||= told.unread !== this.#unread().length + this.#unlisted || this.#messages.size > (id === "0" ? 0 : 200);
+          else isStale ||= this.#messages.size > 200;
           if (isStale) await this.#load(signal);
           isStale = false;
           works();
