@@ -2,9 +2,9 @@
 
 from .async_client import AsyncBelfry, AsyncMailbox
 from .attachments import attachment
-from .client import Accepted, Belfry, Mailbox, Triggered
+from .client import Belfry, Mailbox
 from .errors import BelfryError, NoAnswer, NotFollowed, Refused
-from .results import CodeChecked, CodeSent, WorkflowEventSent
+from .results import Accepted, CodeChecked, CodeSent, Triggered, WorkflowEventSent
 from .transport import Retry
 from .webhooks import InvalidWebhook, Webhook, WebhookVerifier
 

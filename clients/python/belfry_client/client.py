@@ -6,13 +6,10 @@ from typing import Any, Self
 
 import httpx
 
-from ._operations import Intent as Intent
 from ._sync_methods import SyncMethods
 from .errors import NoAnswer, Refused
 from .generated import AuthenticatedClient
 from .generated.models import OutboxMessage
-from .results import Accepted as Accepted
-from .results import Triggered as Triggered
 from .transport import AsyncTransport, Homes, Retry, Transport
 
 
