@@ -13,7 +13,6 @@ test("a link is parsed back into what it was made from", () => {
 test("earlier paths are redirected, and keep their parameters", () => {
   const pathOf = (path) => parseHash(`#default/live/${path}`).path.join("/");
   assert.equal(pathOf("notifications/failed"), "activity/failed");
-  assert.equal(pathOf("guarantees/drill"), "drill");
   assert.equal(pathOf("guarantees"), "guarantees");
   assert.equal(pathOf("notification/ntf_1"), "notification/ntf_1");
 });

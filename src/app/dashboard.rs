@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_admin::clients::TrustedProxies;
-use belfry_admin::drill::DrillProcess;
 use belfry_admin::sso::{IdentityProvider, Sso};
 use belfry_admin::sso_claims::ClaimRules;
 use belfry_admin::{Admin, AdminDeps, NodeServices, StoreInfo};
@@ -79,10 +78,6 @@ impl NodeServices for AppNodeServices {
         self.deliveries.find_misses(record, failures).await
     }
 
-    fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<DrillProcess> {
-        super::drill::spawn_drill(hop)
-    }
-
     async fn store_findings(&self) -> Result<Vec<String>, StoreError> {
         self.stores.findings().await
     }
@@ -151,14 +146,13 @@ impl AppComponents {
             clock: self.clock.clone(),
             rng: Arc::new(SystemRng),
             telemetry: self.recorder.clone(),
-            tasks: self.tasks.clone(),
             due_index: self.stores.due_index.clone(),
             sso: config.oidc.as_ref().and_then(|oidc| self.build_sso(oidc)),
             trusted_proxies: TrustedProxies::parse(&config.http.trusted_proxies).unwrap_or_default(),
         });
         let catalog = self.template_catalog.borrow().clone();
         admin.announce_configuration(super::fingerprint(config, &catalog, &self.workflow_definitions.folder())).await;
-        self.format.rollout().attach(Arc::<Admin>::downgrade(&admin));
+        services.platform.rollout.attach(Arc::<Admin>::downgrade(&admin));
         self.supervisor.spawn("heartbeat", admin.clone(), Admin::run_heartbeats);
         self.supervisor.spawn("counters", admin.clone(), Admin::run_outcome_writer);
         admin

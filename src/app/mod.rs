@@ -4,7 +4,6 @@ mod catch_up;
 mod components;
 pub mod copy;
 mod dashboard;
-mod drill;
 mod empty_store;
 mod encryption;
 pub mod events;
@@ -55,7 +54,7 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::markers::Marker;
 use belfry_core::restored_work::hold_restored_work;
-use belfry_core::store_format::{FormatGate, PREVIOUS_FORMAT_NOTICE, StoreFormat};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_engine::Engine;
@@ -207,7 +206,7 @@ async fn start_node(
         stores.refuse_outdated_store().await?;
         stores.refuse_lost_store(startup_monitor.as_ref()).await;
     }
-    let mut store_warnings = stores.startup_warnings(&config).await?;
+    let store_warnings = stores.startup_warnings(&config).await?;
     stores.store_record_location(&config, startup_monitor.as_ref()).await?;
     let (mut stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     if was_empty && let Some(hold) = stores.holds.active_hold().await? {
@@ -216,13 +215,8 @@ async fn start_node(
     restore_hold::init_last_loss(&stores, &vault, options.after_restore).await?;
     let watched_stores = stores.keep_facts(&config, vault.clone());
     let catalog = load_templates(&config)?;
-    let found_format = stores.init_format(&config, &vault, startup_monitor.as_ref()).await?;
-    let format = FormatGate::new(stores.installation.clone(), config.store.keep_rollback, recorder.clone());
-    if !format.allows(StoreFormat::CURRENT).await? && config.store.keep_rollback {
-        let message = PREVIOUS_FORMAT_NOTICE.into();
-        store_warnings.push(ConfigWarning { key: "store".into(), message, is_serious: false });
-    }
-    render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
+    let markers = stores.retry_while_unavailable(startup_monitor.as_ref(), || stores.init_format(&vault)).await?;
+    let may_predate_0_4 = StoreFormat::V0_4.may_have_older_data(&markers);
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
     let inboxes = stores.inboxes(vault.clone(), recorder.clone());
     let provider_factory = Arc::new(ProviderFactory::new(
@@ -236,6 +230,9 @@ async fn start_node(
     let snapshot = SettingsSnapshot::read(&vault).await?;
     let (loaded_config, policy) = LoadedConfig::build(config, snapshot, &provider_factory, address).await?;
     let config = loaded_config.config.clone();
+    let workflow_folder = load_workflows(&config, false)?;
+    stores.raise_format(&vault, startup_monitor.as_ref()).await?;
+    render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     recorder.set_label_names(label_names(&config));
     let template_catalog = watch::Sender::new(Arc::new(catalog));
     let tasks = Arc::new(SystemTasks::default());
@@ -253,13 +250,13 @@ async fn start_node(
             Sandbox::start(sandbox_settings, &supervisor, clock.clone(), recorder.clone()),
         ),
         template_catalog,
-        workflow_definitions: Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(&config, false)?)),
+        workflow_definitions: Arc::new(Definitions::new(vault.clone(), clock.clone(), workflow_folder)),
         api_rate_limit: watch::Sender::new(config.api_rate_limit()),
         supervisor,
         tasks,
         queue_signals: events::QueueSignals::new(&config),
         inboxes,
-        format,
+        may_predate_0_4,
         vault,
         clock,
         recorder,
@@ -271,12 +268,11 @@ async fn start_node(
     let first_api_key = components.ensure_first_key(&config).await?;
     // Join the cluster before anything relies on this node's clock.
     components.join_cluster().await;
-    let live_config =
-        components.live_config(loaded_config, provider_factory, address, &monitoring, store_warnings).await?;
+    let live_config = components.live_config(loaded_config, provider_factory, address, &monitoring, store_warnings);
     let (api_deps, workflows) = components.build_api_deps(&config, &live_config, &frontend.drain).await?;
     if let Some(stores) = watched_stores {
         // Releases before 0.4 did not record when they last ran.
-        if options.after_restore && found_format >= StoreFormat::V0_4 {
+        if options.after_restore && StoreFormat::from_markers(&markers) >= StoreFormat::V0_4 {
             stores.record_outage(&components).await?;
         }
         stores.start(&components, workflows.clone());

@@ -6,7 +6,6 @@ pub mod audited_recipients;
 pub mod backlog;
 pub mod clients;
 pub mod content;
-pub mod drill;
 pub mod heartbeat;
 pub mod history;
 pub mod invitations;
@@ -48,7 +47,7 @@ use belfry_core::observe::flows::FlowStatuses;
 use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::OutcomeTally;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, Rng, TaskSpawner};
+use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::due::DueIndex;
@@ -81,8 +80,6 @@ pub trait NodeServices: Send + Sync + 'static {
     fn is_required_class(&self, class: &str) -> bool;
     /// Returns the misses that these failures of a notification's deliveries amount to.
     async fn find_misses(&self, record: &NotificationRecord, failures: &[(DeliveryId, MissCause)]) -> Vec<Miss>;
-    /// Starts a drill (fault-injection test) of one hop, or of all hops, in a process isolated from this node.
-    fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<drill::DrillProcess>;
     /// Describes problems with the store's servers and any data that they have lost.
     async fn store_findings(&self) -> Result<Vec<String>>;
     /// Renders a delivery's message again from its stored inputs. Returns `None` if that is not possible.
@@ -113,7 +110,6 @@ pub struct AdminDeps {
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
     pub telemetry: Arc<dyn TelemetrySink>,
-    pub tasks: Arc<dyn TaskSpawner>,
     pub due_index: Arc<dyn DueIndex>,
     pub sso: Option<sso::Sso>,
     pub trusted_proxies: clients::TrustedProxies,

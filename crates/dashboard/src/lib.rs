@@ -7,7 +7,6 @@ mod audit;
 mod block;
 mod broadcasts;
 mod cookies;
-mod drill;
 mod due;
 mod first_steps;
 mod import;

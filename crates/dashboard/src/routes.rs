@@ -9,9 +9,9 @@ use belfry_admin::users::DashboardPermission::{
 use belfry_api::routes::Route;
 
 use crate::{
-    activity, assets, audiences, block, broadcasts, drill, due, first_steps, import, installation, messages, names,
-    otp, outbox, overview, pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules,
-    samples, sso, stop_email, support_access, topics, users,
+    activity, assets, audiences, block, broadcasts, due, first_steps, import, installation, messages, names, otp,
+    outbox, overview, pauses, preferences, profiles, providers, recipient_links, recipients, reconcile, rules, samples,
+    sso, stop_email, support_access, topics, users,
 };
 
 pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -34,8 +34,6 @@ fn routes_without_session() -> Vec<Route> {
 
 fn session_routes() -> Vec<Route> {
     vec![
-        Route::get("/admin/api/drill", drill::latest).allow(View),
-        Route::post("/admin/api/drill", drill::start).allow_audited(Operate),
         Route::get("/admin/api/due/{id}", due::list_due).allow(View),
         Route::get("/admin/api/outbox", outbox::list).allow(View),
         Route::post("/admin/api/outbox/{id}", outbox::open).allow_audited(Reveal).allow_audited(OpenOwnTests),

@@ -1,8 +1,6 @@
 <!-- Shows docs/guarantees.md, which the fault-injection tests generate. It has only headings, paragraphs, lists and tables. -->
 <script lang="ts">
   import { get } from "../api/client";
-  import { link } from "../shell/router.svelte";
-  import Button from "../ui/Button.svelte";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
   import Table from "../ui/Table.svelte";
@@ -26,9 +24,7 @@
     );
 </script>
 
-<PageHeader>
-  {#snippet actions()}<Button href={link("drill")}>Watch a drill</Button>{/snippet}
-</PageHeader>
+<PageHeader />
 <Load from={() => get<string>("/admin/api/guarantees")}>
   {#snippet children(markdown)}
     <div class="stack" style:--gap="10px">

@@ -14,7 +14,6 @@ const SAFE_SEGMENT = /^\w[\w.-]*$/;
 /** Earlier paths, and what replaces them. The first match applies, and any further parameters are kept. */
 const REDIRECTS: [from: string, to: string][] = [
   ["access", "users"],
-  ["guarantees/drill", "drill"],
   ["notifications", "activity"],
   ["planned", "broadcasts"],
   ["stop", "pauses"],

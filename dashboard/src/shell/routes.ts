@@ -273,7 +273,6 @@ export const ROUTES: Route[] = [
       load: () => import("../settings/Reconcile.svelte"),
     },
     { name: "guarantees", title: "Guarantees", load: () => import("../settings/Guarantees.svelte") },
-    { name: "drill", title: "Failure drill", load: () => import("../settings/Drill.svelte") },
   ]),
 ];
 

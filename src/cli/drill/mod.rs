@@ -46,9 +46,6 @@ pub struct DrillArgs {
     /// Store to run the drill on
     #[arg(long, value_enum, default_value = "redis")]
     store: DrillStoreKind,
-    /// With --output json: print a line listing the scenarios, then one line per result as it completes
-    #[arg(long)]
-    follow: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -83,9 +80,8 @@ pub(super) async fn run(context: &ServerContext, args: &DrillArgs) -> anyhow::Re
     };
     let scenarios: Vec<&DrillScenario> = SCENARIOS.iter().filter(is_selected).collect();
     let table = DrillTable { output: context.output, seed };
-    let follow = args.follow && context.output.format == Format::Json;
     let is_stopping = AtomicBool::new(false);
-    let mut scenarios_future = Box::pin(run_scenarios(&table, &drill, &environment, &scenarios, follow, &is_stopping));
+    let mut scenarios_future = Box::pin(run_scenarios(&table, &drill, &environment, &scenarios, &is_stopping));
     let stop = |cause| {
         is_stopping.store(true, Ordering::SeqCst);
         Err(CommandError::new(Exit::Failed, cause).into())
@@ -148,13 +144,8 @@ async fn run_scenarios(
     drill: &Drill,
     environment: &TempDrillEnvironment,
     scenarios: &[&DrillScenario],
-    follow: bool,
     is_stopping: &AtomicBool,
 ) -> anyhow::Result<Vec<ScenarioReport>> {
-    if follow {
-        let scenario_json = |scenario: &&DrillScenario| json!({"hop": scenario.hop, "fault": scenario.fault, "class": scenario.class, "guard": scenario.guard, "off": scenario.guard.disabled_behaviour()});
-        print_json(&json!({"seed": drill.seed, "scenes": Vec::from_iter(scenarios.iter().map(scenario_json))}))?;
-    }
     table.write(&table.format_heading(environment.store_name()))?;
     let mut reports: Vec<ScenarioReport> = Vec::with_capacity(scenarios.len());
     for scenario in scenarios.iter().take_while(|_| !is_stopping.load(Ordering::SeqCst)) {
@@ -165,9 +156,6 @@ async fn run_scenarios(
         let report = drill.run(scenario).await?;
         environment.close_stores().await;
         table.write(&table.format_result(&report))?;
-        if follow {
-            print_json(&report)?;
-        }
         reports.push(report);
     }
     Ok(reports)

@@ -8,7 +8,6 @@ mod support_access;
 use std::process::Command;
 
 use belfry::config::{Config, ConfigSources};
-use belfry_drill::Hop;
 use belfry_test_support::mail_server::{MailServer, PASSWORD};
 use belfry_test_support::programs::{node, stdout_of};
 
@@ -155,13 +154,8 @@ fn the_api_reference_starts_with_sending_and_works_offline_behind_a_prefix() {
 }
 
 #[test]
-fn nodes_share_one_dashboard_and_one_drill() {
+fn nodes_share_one_dashboard() {
     run_browser_script("nodes", "redis");
-}
-
-#[test]
-fn smoke_the_dashboard_offers_exactly_the_hops_of_the_drill() {
-    assert_eq!(Vec::from_iter(Hop::ALL.iter().map(|hop| hop.name())), belfry_admin::drill::HOPS);
 }
 
 #[test]

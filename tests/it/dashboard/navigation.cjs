@@ -17,7 +17,6 @@ const RELEASED_LINKS = {
   outbox: "Outbox",
   repeats: "Duplicates",
   guarantees: "Guarantees",
-  "guarantees/drill": "Failure drill",
   nodes: "Nodes and store",
   "reconcile/1700000000000/1700000060000": "Reconciliation",
   access: "Users",

@@ -62,41 +62,13 @@ require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, ope
     assert.equal((await logIn(at, "bo", "a guess")).status, 403);
   assert.equal((await logIn(second.url, "bo")).status, 429);
 
-  // The drill leaves nothing in the store.
-  const before = (await api("GET", "/v1/notifications?limit=1")).data[0].id;
-  assert.equal((await ask(url, "POST /admin/api/drill", bo, { hop: "--redis" })).status, 422);
-  await open("guarantees/drill");
-  await sees("No drill has been run");
-  await click("Run the drill");
-  await page.getByLabel("Inject faults at").selectOption("balancer");
-  await page.locator("dialog").getByRole("button", { name: "Run the drill" }).click();
-  await sees("With all guards on, no guarantee was violated");
-  assert.equal(await page.getByRole("row", { name: /the proxy repeats it.* 1 copy .*\d copies/ }).count(), 2);
-  await page.evaluate(require("axe-core").source);
-  assert.deepEqual(await page.evaluate(async () => (await axe.run()).violations.map((it) => it.id)), []);
-  await picture("drill");
-  assert.equal((await api("GET", "/v1/notifications?limit=1")).data[0].id, before);
-
-  // One at a time in all, watched from a node that does not play it. It is a child that knows nothing of the installation.
-  const start = async (at) => (await ask(at, "POST /admin/api/drill", bo, {})).status;
-  assert.deepEqual((await Promise.all([1, 2, 3].map(() => start(second.url)))).sort(), [200, 409, 409]);
-  assert.equal(await start(url), 409);
-  await sees(/[1-9]\d* of \d+ faults injected/);
-  const told = (pid, name) => {
-    try {
-      return fs.readFileSync(`/proc/${pid}/${name}`, "utf8");
-    } catch {
-      return "";
-    }
-  };
-  const child = fs.readdirSync("/proc").find((pid) => told(pid, "status").includes(`PPid:\t${second.child.pid}\n`));
-  assert.match(told(child, "environ"), /^TMPDIR=[^\0]*\0$/);
-  await picture("drill-playing");
+  // An action on one node is in the audit log of the other.
+  assert.equal((await ask(second.url, "POST /admin/api/reload", bo, {})).status, 200);
 
   await ask(url, "POST /admin/api/users", ada, { name: "bo", role: "none" });
   await until("bo is out", async () => (await ask(second.url, "GET /admin/api/session", bo)).status === 401);
   await open("audit");
-  await page.getByRole("row", { name: /bo Started a failure drill POST \/admin\/api\/drill .*a test 200/ }).waitFor();
+  await page.getByRole("row", { name: /bo .*POST \/admin\/api\/reload .*a test 200/ }).waitFor();
 
   second.child.kill("SIGTERM");
   await open("nodes");
@@ -108,5 +80,4 @@ require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, ope
         .getByText(/^node-/)
         .count()) === 1,
   );
-  await until("its drill has ended with it", () => !told(child, "cmdline"));
 });

@@ -48,7 +48,6 @@ async function roles({ url, link, api, send, twice, until, KEY, PASSWORD }) {
     [opening(false), "admin operator"],
     [opening(true), ""],
     ["PUT /v1/outbox/misbehaviour", "admin operator", {}],
-    ["POST /admin/api/drill", "admin operator", { hop: "none" }],
     ["POST /v1/pauses", "admin operator", {}],
     ["POST /admin/api/templates/receipt", "admin editor", {}],
     ["POST /admin/api/users", "admin", {}],

@@ -67,7 +67,7 @@ const KINDS: &[(Backup, &str, &str)] = &[
     (
         NotCopied,
         "Statistics, rejected requests, the last use of keys, the outbox and the list of dead tokens",
-        "CounterBucket Bucket LegacyBucket LastFailure SenderRefusals DrillRun PreviewChunk said dead out \
+        "CounterBucket Bucket LegacyBucket LastFailure SenderRefusals PreviewChunk said dead out \
          Groups LastUse Reporter outboxbody outboxall outboxof: outboxowner outboxto",
     ),
     (

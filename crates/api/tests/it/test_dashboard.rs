@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_admin::clients::TrustedProxies;
-use belfry_admin::drill::DrillProcess;
 use belfry_admin::sso::Identity;
 use belfry_admin::users::Role;
 use belfry_admin::{Admin, AdminDeps, NodeServices, StoreInfo};
@@ -17,7 +16,7 @@ use belfry_core::observe::misses::Miss;
 use belfry_core::observe::outcome_counter::OutcomeTally;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::renderer::MessageRenderer as _;
-use belfry_core::system::{SystemRng, SystemTasks};
+use belfry_core::system::SystemRng;
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::ending::MissCause;
 use belfry_domain::notification::NotificationRecord;
@@ -73,10 +72,6 @@ impl NodeServices for TestNode {
         Vec::new()
     }
 
-    fn spawn_drill(&self, _hop: Option<&str>) -> std::io::Result<DrillProcess> {
-        Err(std::io::ErrorKind::Unsupported.into())
-    }
-
     async fn store_findings(&self) -> Result<Vec<String>, StoreError> {
         Ok(Vec::new())
     }
@@ -109,7 +104,6 @@ pub fn admin_node(
         clock,
         rng: Arc::new(SystemRng),
         telemetry: Arc::new(belfry_core::observe::NoopTelemetry),
-        tasks: Arc::new(SystemTasks::default()),
         due_index: store,
         sso: None,
         trusted_proxies: TrustedProxies::parse(&["127.0.0.1".into()]).unwrap(),
