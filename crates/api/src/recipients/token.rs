@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::text::duration::ConfigDuration;
+use belfry_core::text::recipient_id::is_valid_id;
 use belfry_directory::brands::UNKNOWN_BRAND;
 use belfry_directory::recipients::tokens;
 use belfry_directory::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
@@ -16,10 +17,11 @@ use belfry_request::rules::{self, Reader, Rule};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::RecipientPath;
-use crate::annotations::{ConflictProblems, Identifier};
+use super::invalid_path_problem;
+use crate::annotations::ConflictProblems;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend, MAX_BEARER_TOKEN_BYTES};
+use crate::request::path::Id;
 use crate::state::{Api, SharedApi};
 
 request! {
@@ -80,7 +82,7 @@ pub struct RecipientToken {
     path = "/v1/recipients/{id}/token",
     tag = "recipients",
     operation_id = "recipient_token",
-    params(("id" = Identifier, Path, description = "Your ID for the recipient.")),
+    params(("id" = String, Path, description = "Your ID for the recipient.")),
     request_body = NewRecipientToken,
     responses((status = 200, description = "The recipient token.", body = RecipientToken), ConflictProblems),
     security(("key" = []))
@@ -88,7 +90,7 @@ pub struct RecipientToken {
 pub(crate) async fn create_token(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
-    RecipientPath(recipient): RecipientPath,
+    Id(recipient): Id<String>,
     request: Request,
 ) -> Result<Json<RecipientToken>, Problem> {
     let grant = api
@@ -106,6 +108,10 @@ pub(crate) async fn create_token(
             Some(TokenGrant { owner: auth.caller.owner(), scopes: can.into_iter().collect(), brand, app, expires_at })
         })
         .await?;
+    // Any `to.recipient` can have an inbox. Everything else needs an id under which a recipient can be stored.
+    if !is_valid_id(&recipient) && grant.scopes.iter().any(|scope| *scope != TokenScope::Inbox) {
+        return Err(invalid_path_problem(&["id"]));
+    }
     let token = issue_token(&api, &recipient, &grant).await?;
     let (can, expires_at) = (grant.scopes.into_iter().collect(), rfc3339(grant.expires_at));
     Ok(Json(RecipientToken { recipient, token, can, brand: grant.brand, app: grant.app, expires_at }))

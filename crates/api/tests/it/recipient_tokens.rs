@@ -99,6 +99,17 @@ async fn a_token_request_needs_the_send_permission_and_valid_fields() {
 }
 
 #[tokio::test]
+async fn an_id_that_cannot_be_stored_gets_a_token_only_for_its_inbox() {
+    const CREATE: &str = "POST /v1/recipients/ann%20lee/token";
+    let app = TestApp::new().await;
+    let grant = call_operation(&app, &app.api_key, CREATE, json!({"can": ["inbox"]})).await.json();
+    assert_eq!(grant["recipient"], "ann lee");
+    assert_eq!(get_json(&app, grant["token"].as_str().unwrap(), "/v1/inbox/ann%20lee").await["unread"], 0);
+    let refusal = call_operation(&app, &app.api_key, CREATE, json!({"can": ["inbox", "preferences"]})).await;
+    assert_eq!(refusal.error_pointers(), ["/path/id"]);
+}
+
+#[tokio::test]
 async fn a_token_works_for_its_scopes_and_its_recipient_until_it_expires() {
     let app = TestApp::with_options(TestAppOptions { frozen_clock: true, ..TestAppOptions::default() }).await;
     let mut tokens = Vec::new();
