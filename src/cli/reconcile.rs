@@ -43,7 +43,7 @@ pub struct ReconcileArgs {
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     /// Do not save the report for the dashboard
-    #[arg(long = "no-save", visible_alias = "no-keep")]
+    #[arg(long = "no-save")]
     no_keep: bool,
     /// Show the latest saved reports instead of comparing
     #[arg(long, conflicts_with_all = ["from", "until", "logs", "time_zone", "no_keep"])]

@@ -53,7 +53,7 @@ struct CancelHeldArgs {
     #[arg(long)]
     yes: bool,
     /// Reason to record in the timelines
-    #[arg(long = "reason", visible_alias = "why", value_name = "TEXT")]
+    #[arg(long = "reason", value_name = "TEXT")]
     why: Option<String>,
     #[command(flatten)]
     server: ServerArgs,

@@ -28,7 +28,7 @@ pub struct RedriveArgs {
     #[command(flatten)]
     act: DeliveryActionArgs,
     /// The send number that you last saw; defaults to the current one. Pass it with --key to retry an earlier call
-    #[arg(long = "expected-send", visible_alias = "after-send", value_name = "NUMBER")]
+    #[arg(long = "expected-send", value_name = "NUMBER")]
     after_send: Option<u32>,
 }
 
@@ -37,7 +37,7 @@ pub struct SendAgainArgs {
     #[command(flatten)]
     act: DeliveryActionArgs,
     /// The send number that you last saw; defaults to the current one. Pass it with --key to retry an earlier call
-    #[arg(long = "expected-send", visible_alias = "after-send", value_name = "NUMBER")]
+    #[arg(long = "expected-send", value_name = "NUMBER")]
     after_send: Option<u32>,
     /// Confirm sending, although the recipient may get a second copy
     #[arg(long)]
@@ -52,7 +52,7 @@ pub struct ResolveArgs {
     #[arg(long, value_enum)]
     to: ResolvedState,
     /// Reason to record in the timeline
-    #[arg(long = "reason", visible_alias = "why", value_name = "TEXT")]
+    #[arg(long = "reason", value_name = "TEXT")]
     why: Option<String>,
 }
 

@@ -19,7 +19,7 @@ pub struct NotificationFilters {
     #[arg(long)]
     group: Option<String>,
     /// Public name of the API key that made the request (key_…), or the name of an event source
-    #[arg(long = "requester", visible_alias = "asked-by", value_name = "NAME")]
+    #[arg(long = "requester", value_name = "NAME")]
     asked_by: Option<String>,
     /// Id of the event that the notification was created from
     #[arg(long, value_name = "ID")]

@@ -43,10 +43,10 @@ pub struct AddArgs {
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
     /// Also hold login codes and security alerts
-    #[arg(long = "force", visible_alias = "forced")]
+    #[arg(long = "force")]
     forced: bool,
     /// Human-readable reason for the pause
-    #[arg(long = "reason", visible_alias = "why", value_name = "TEXT")]
+    #[arg(long = "reason", value_name = "TEXT")]
     why: Option<String>,
     #[command(flatten)]
     server: ServerArgs,

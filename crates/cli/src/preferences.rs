@@ -68,7 +68,6 @@ pub enum PreferencesCommand {
     /// Create a link to the recipient's preference page; anyone with the link can change the preferences
     Link(LinkArgs),
     /// Delete a recipient's preferences; safe to repeat
-    #[command(visible_alias = "forget")]
     Delete(RecipientArgs),
 }
 

@@ -35,7 +35,7 @@ pub struct DrillArgs {
     #[arg(long, value_name = "HOP")]
     hop: Option<Hop>,
     /// Only this delivery guarantee: at_least_once, at_most_once
-    #[arg(long = "guarantee", visible_alias = "class", value_name = "GUARANTEE")]
+    #[arg(long = "guarantee", value_name = "GUARANTEE")]
     class: Option<Class>,
     /// Seed for the random choices; the same seed reproduces the same run
     #[arg(long)]

@@ -68,7 +68,7 @@ pub struct CreateKeyArgs {
     #[arg(long = "env", value_name = "ENVIRONMENT")]
     environment: Option<String>,
     /// The key's permissions
-    #[arg(long = "permissions", visible_alias = "can", value_name = "PERMISSIONS")]
+    #[arg(long = "permissions", value_name = "PERMISSIONS")]
     #[arg(value_enum, value_delimiter = ',', default_value = "send,read")]
     can: Vec<PermissionArg>,
     /// Callers in the same namespace share their Idempotency-Keys; defaults to "main" or, through the API, to the
@@ -89,7 +89,7 @@ pub struct CreateKeyArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
     expires: Option<UnixMs>,
     /// File containing a key created in another region, to make the same key valid here
-    #[arg(long = "import", visible_alias = "same-as", value_name = "FILE")]
+    #[arg(long = "import", value_name = "FILE")]
     same_as: Option<PathBuf>,
     #[command(flatten)]
     server: ServerArgs,

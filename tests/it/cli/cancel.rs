@@ -81,13 +81,13 @@ fn a_mistaken_send_is_paused_cancelled_and_exported() {
     }
     let rejection = run(dir, &["cancel", "--group", "launch"], &[]);
     assert!(rejection.code == 2 && rejection.stderr.contains("--reason is required"), "{rejection:?}");
-    let rejection = run(dir, &["cancel", "--recipient", "x", "--why", "wrong price", "--pause"], &[]);
+    let rejection = run(dir, &["cancel", "--recipient", "x", "--reason", "wrong price", "--pause"], &[]);
     assert!(
         rejection.code == 2
             && rejection.stderr.contains("--pause: requires --group, --workflow, --template or --class"),
         "{rejection:?}"
     );
-    let rejection = run(dir, &["cancel", "--group", "launch", "--why", "x", "--export", "who.xlsx"], &[]);
+    let rejection = run(dir, &["cancel", "--group", "launch", "--reason", "x", "--export", "who.xlsx"], &[]);
     assert!(rejection.code == 2 && rejection.stderr.contains("must end in .csv or .ndjson"), "{rejection:?}");
     let rejection = run(dir, &["cancel", "--from", "yesterday", "--dry-run"], &[]);
     assert!(rejection.code == 2 && rejection.stderr.contains("--from: must be an RFC 3339 date-time"), "{rejection:?}");
@@ -96,7 +96,7 @@ fn a_mistaken_send_is_paused_cancelled_and_exported() {
 
     let dry_run = run(dir, &["cancel", "--key", "late-1", "--key", "late-7", "--dry-run"], &[]);
     assert!(dry_run.stdout.starts_with("1 notification: 1 delivery would be cancelled, 0 in flight"), "{dry_run:?}");
-    let args = ["cancel", "--group", "launch", "--why", "wrong price", "--pause", "--export", "who.csv"];
+    let args = ["cancel", "--group", "launch", "--reason", "wrong price", "--pause", "--export", "who.csv"];
     let output = run(dir, &args, &[]);
     assert_eq!(output.code, 0, "{output:?}");
     assert!(
@@ -124,7 +124,7 @@ fn a_mistaken_send_is_paused_cancelled_and_exported() {
     // A rerun refuses to overwrite the export file. With a new file and JSON output, it cancels nothing new.
     let rerun = run(dir, &args, &[]);
     assert!(rerun.code == 2 && rerun.stderr.contains("already exists"), "{rerun:?}");
-    let rerun = run_json(dir, &["cancel", "--group", "launch", "--why", "again", "--export", "who.ndjson"]);
+    let rerun = run_json(dir, &["cancel", "--group", "launch", "--reason", "again", "--export", "who.ndjson"]);
     assert_eq!((&rerun["cancelled"], &rerun["cancelled_before"], &rerun["out"]), (&json!(3), &json!(3), &json!(2)));
     assert_eq!((&rerun["exported"], &rerun["corrected_run"]["code"]), (&json!(2), &json!("needs_new_keys")));
     let export = std::fs::read_to_string(dir.join("who.ndjson")).unwrap();
@@ -151,11 +151,11 @@ fn cancelling_and_deleting_say_how_many_runs_remain_and_can_end_them() {
         stdout_of(&format!("workflows trigger w --key {name} --recipient {name}"));
     }
     wait_until("Ann's run waits", Duration::from_secs(60), || {
-        let output = stdout_of("cancel --recipient ann --why left");
+        let output = stdout_of("cancel --recipient ann --reason left");
         output.contains("\n1 workflow run is unfinished and may send more. To end them, add --runs.").then_some(())
     });
-    assert_eq!(run_json(dir, &["cancel", "--recipient", "ann", "--why", "left", "--runs"])["runs_cancelled"], 1);
-    let rejection = run(dir, &["cancel", "--template", "welcome", "--why", "left", "--runs"], &[]);
+    assert_eq!(run_json(dir, &["cancel", "--recipient", "ann", "--reason", "left", "--runs"])["runs_cancelled"], 1);
+    let rejection = run(dir, &["cancel", "--template", "welcome", "--reason", "left", "--runs"], &[]);
     assert!(rejection.code == 2 && rejection.stderr.contains("--template: cannot be combined"), "{rejection:?}");
     wait_until("Bob's run waits", Duration::from_secs(60), || {
         stdout_of("workflows delete w").contains("1 run is unfinished and may send more.").then_some(())
@@ -174,7 +174,7 @@ fn slow_a_cancel_killed_half_way_resumes_from_its_cursor() {
     let server = start_server(dir, "");
     let key_flags = api_key_flags(dir);
     schedule_notifications(&server, KEY, NOTIFICATION_COUNT);
-    let cancel_args = [&["cancel", "--group", "launch", "--why", "wrong list"][..], &key_flags].concat();
+    let cancel_args = [&["cancel", "--group", "launch", "--reason", "wrong list"][..], &key_flags].concat();
     let mut child =
         belfry_command(dir, &cancel_args, &[]).stderr(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     let mut line = String::new();
@@ -210,7 +210,7 @@ fn slow_an_interrupted_cancel_reports_its_progress_and_cursor() {
     // After ten pages the rate limit makes the command wait.
     let rate_limit_config = "[http.rate_limit]\nrate = 1\nper = \"50s\"\nburst = 10\n";
     let limited_server = start_server(dir, rate_limit_config);
-    let cancel_args = [&["cancel", "--group", "launch", "--why", "wrong list"][..], &key_flags].concat();
+    let cancel_args = [&["cancel", "--group", "launch", "--reason", "wrong list"][..], &key_flags].concat();
     let mut child =
         belfry_command(dir, &cancel_args, &[]).stderr(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     let mut stderr = BufReader::new(child.stderr.take().unwrap());
@@ -248,7 +248,7 @@ fn on_a_terminal_cancel_counts_prompts_and_shows_progress() {
     let server = start_server(dir, "");
     let key_flags = api_key_flags(dir);
     schedule_notifications(&server, KEY, 250);
-    let cancel_args = [&["cancel", "--group", "launch", "--why", "wrong list"][..], &key_flags].concat();
+    let cancel_args = [&["cancel", "--group", "launch", "--reason", "wrong list"][..], &key_flags].concat();
     let cancelled_count = || {
         run_json(dir, &[&["cancel", "--group", "launch", "--dry-run"][..], &key_flags].concat())["cancelled_before"]
             .clone()

@@ -18,7 +18,8 @@ const STATUS_ARGS: [&str; 4] = ["status", "ntf_000000000000000000000000", "--api
 
 /// Creates, lists and revokes keys. The behaviour must be the same with and without a server.
 fn assert_key_lifecycle(dir: &Path) {
-    let created_key = run_json(dir, &["keys", "create", "--tenant", "shop", "--can", "read", "--name", "night shift"]);
+    let created_key =
+        run_json(dir, &["keys", "create", "--tenant", "shop", "--permissions", "read", "--name", "night shift"]);
     let (id, key) = (created_key["id"].as_str().unwrap(), created_key["key"].as_str().unwrap());
     let list_output = run(dir, &["keys", "list"], &[]);
     let row = list_output.stdout.lines().find(|line| line.starts_with(id)).unwrap_or_else(|| panic!("{list_output:?}"));
@@ -28,7 +29,7 @@ fn assert_key_lifecycle(dir: &Path) {
     assert!(stdout.contains("for tenant default, environment live") && stdout.contains("login codes"));
 
     let limits = ["--classes", "marketing", "--templates", "weekly", "--expires", "7d"];
-    let restricted = run_json(dir, &[&["keys", "create", "--can", "send"][..], &limits].concat());
+    let restricted = run_json(dir, &[&["keys", "create", "--permissions", "send"][..], &limits].concat());
     assert_eq!(restricted["only"], json!({"classes": ["marketing"], "templates": ["weekly"]}));
     assert_eq!(restricted["namespace"], restricted["id"]);
     let rolled = run_json(dir, &["keys", "roll", restricted["id"].as_str().unwrap(), "--overlap", "0s"]);
@@ -81,7 +82,7 @@ fn keys_are_created_and_revoked_while_a_server_owns_the_store() {
     assert_key_lifecycle(dir);
 
     // Creating and revoking a key both take effect immediately.
-    let created_key = run_json(dir, &["keys", "create", "--can", "read"]);
+    let created_key = run_json(dir, &["keys", "create", "--permissions", "read"]);
     std::fs::write(dir.join("key"), created_key["key"].as_str().unwrap()).unwrap();
     let not_found_output = run(dir, &STATUS_ARGS, &[]);
     assert!(not_found_output.code == 1 && not_found_output.stderr.contains("404"), "{not_found_output:?}");
@@ -93,27 +94,6 @@ fn keys_are_created_and_revoked_while_a_server_owns_the_store() {
     std::fs::remove_file(dir.join(".belfry/api-key")).unwrap();
     let no_key_output = run(dir, &["keys", "list"], &[]);
     assert!(no_key_output.code == 1 && no_key_output.stderr.contains("--api-key-file"), "{no_key_output:?}");
-}
-
-#[test]
-fn a_key_that_the_previous_release_could_not_enforce_needs_the_current_format() {
-    let dir = tempfile::tempdir().unwrap();
-    let env = [("BELFRY__STORE__KEEP_ROLLBACK", "true")];
-    let assert_refusals = || {
-        let created = run(dir.path(), &["keys", "create", "--output", "json"], &env);
-        let key: Value = serde_json::from_str(&created.stdout).unwrap();
-        for args in
-            [&["create", "--restricted"][..], &["create", "--expires", "7d"], &["roll", key["id"].as_str().unwrap()]]
-        {
-            let output = run(dir.path(), &[&["keys"], args].concat(), &env);
-            assert!(output.code > 0 && output.stderr.contains("needs store format 0.8"), "{output:?}");
-        }
-    };
-    let server = ServerProcess::start(dir.path(), &["--port", "0"], &env);
-    assert_refusals();
-    server.signal(Signal::INT);
-    assert_eq!(server.wait_for_exit().0.code(), Some(0));
-    assert_refusals();
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn a_pause_is_added_listed_and_resumed() {
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
     assert_eq!(run_pauses(dir, &["list"]).stdout, "nothing is paused\n");
-    let args = ["add", "channel", "email", "--why", "the relay moves"];
+    let args = ["add", "channel", "email", "--reason", "the relay moves"];
     let add_output = run_pauses(dir, &args);
     assert!(
         add_output.code == 0
@@ -56,7 +56,7 @@ fn a_pause_is_added_listed_and_resumed() {
         "{status:?}"
     );
 
-    let forced_pause = run_pauses_json(dir, &["add", "class", "code", "--forced"]);
+    let forced_pause = run_pauses_json(dir, &["add", "class", "code", "--force"]);
     assert_eq!(forced_pause["forced"], true);
     assert!(run_pauses(dir, &["list"]).stdout.contains("class code (forced)"));
     let id = pause_list["data"][0]["id"].as_str().unwrap();

@@ -56,8 +56,8 @@ fn preferences_are_set_shown_linked_and_deleted() {
         "{link_output:?}"
     );
     assert!(!link_output.stdout.lines().next().unwrap().contains("ann"), "{link_output:?}");
-    assert_eq!(run_preferences(&["forget", "ann"]).stdout, "Deleted the preferences of ann.\n");
-    assert_eq!(run_preferences(&["forget", "ann"]).code, 0);
+    assert_eq!(run_preferences(&["delete", "ann"]).stdout, "Deleted the preferences of ann.\n");
+    assert_eq!(run_preferences(&["delete", "ann"]).code, 0);
     assert_eq!(run_preferences(&["show", "ann"]).stdout, initial_output.stdout);
     for (args, message) in [
         (&["show", ".."][..], "the recipient id must not consist only of dots"),

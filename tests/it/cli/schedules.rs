@@ -43,7 +43,7 @@ fn a_schedule_is_set_shown_paused_resumed_and_removed() {
     assert_eq!(set_output.stdout.matches('●').count(), 5, "{set_output:?}");
     let catch_up_schedule = run_schedules_json(
         dir,
-        &[&set_args[..], &["--missed", "catch-up", "--most", "3", "--until", "9990-01-01T00:00:00Z"]].concat(),
+        &[&set_args[..], &["--missed", "catch-up", "--max-catch-up", "3", "--until", "9990-01-01T00:00:00Z"]].concat(),
     );
     assert_eq!(catch_up_schedule["missed"], json!({"policy": "catch_up", "most": 3}));
     assert_eq!(run_schedules_json(dir, &["list"])["data"][0]["name"], "yearly");

@@ -34,7 +34,7 @@ fn a_folder_is_pushed_compared_and_pulled() {
     assert_templates_command(&["push", "--folder", "git"], 0, "draft");
     assert_templates_command(&["diff", "--to", "git"], 3, "+Grüße");
     assert_templates_command(&["push", "--folder", "git", "--publish"], 0, "published");
-    assert_templates_command(&["diff", "--folder", "git"], 0, "no differences");
+    assert_templates_command(&["diff", "--to", "git"], 0, "no differences");
     assert_templates_command(&["pull", "--folder", "copy"], 0, "note  tpl_");
     assert_eq!(fs::read(dir.join("copy/note/attachments/a.pdf")).unwrap(), [0, 159, 146, 150]);
     assert_templates_command(&["push", "--folder", "copy", "--publish"], 0, "unchanged");

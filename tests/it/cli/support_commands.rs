@@ -131,7 +131,7 @@ fn cancel_requires_an_id_or_a_filter() {
         |to: &str| notification_id(&run_json(dir, &send_args(to, &["--group", "launch", "--send-at", &send_at])));
     let (first_id, _second_id, _third_id) =
         (schedule_email("a@example.com"), schedule_email("b@example.com"), schedule_email("c@example.com"));
-    let cancel_by_id_output = run(dir, &["cancel", &first_id, "--why", "wrong price"], &[]);
+    let cancel_by_id_output = run(dir, &["cancel", &first_id, "--reason", "wrong price"], &[]);
     assert!(
         cancel_by_id_output.code == 0 && cancel_by_id_output.stdout.contains("1 notification: 1 delivery cancelled"),
         "{cancel_by_id_output:?}"
@@ -143,7 +143,7 @@ fn cancel_requires_an_id_or_a_filter() {
         dry_run.stdout.contains("3 notifications: 2 deliveries would be cancelled, 1 already cancelled"),
         "{dry_run:?}"
     );
-    let group_cancellation = run_json(dir, &["cancel", "--group", "launch", "--why", "wrong price"]);
+    let group_cancellation = run_json(dir, &["cancel", "--group", "launch", "--reason", "wrong price"]);
     assert_eq!(
         (&group_cancellation["notifications"], &group_cancellation["cancelled"]),
         (&3.into(), &3.into()),

@@ -116,7 +116,7 @@ fn assert_report_fields(report: &Value) {
 
 #[test]
 fn slow_a_single_hop_on_sqlite_needs_no_redis() {
-    let report = run_drill(&["--store", "sqlite", "--hop", "worker", "--class", "record_then_send"]);
+    let report = run_drill(&["--store", "sqlite", "--hop", "worker", "--guarantee", "record_then_send"]);
     assert_eq!(report["store"], "sqlite");
     assert!(rows(&report).len() >= 4, "{report}");
     for row in rows(&report) {

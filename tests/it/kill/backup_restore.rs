@@ -150,7 +150,7 @@ fn cancel_and_release(server_dir: &ServerDir, sink: &SmtpSink, ids: &[String]) {
     let server = server_dir.start();
     let mut client = server.client();
     let cancel_report =
-        run_restored_command(server_dir, &server, &["cancel", "--class", "notice", "--why", "They have it."]);
+        run_restored_command(server_dir, &server, &["cancel", "--class", "notice", "--reason", "They have it."]);
     assert_eq!(
         (&cancel_report["cancelled"], &cancel_report["left"]),
         (&json!(NOTICE_COUNT), &json!(RECEIPT_COUNT)),

@@ -75,7 +75,18 @@ fn create_key(server_dir: &ServerDir, tenant: &str) -> String {
     server.signal(Signal::TERM);
     assert!(server.wait_for_exit(TIMEOUT).success());
     let output = Command::new(env!("CARGO_BIN_EXE_belfry"))
-        .args(["keys", "create", "--tenant", tenant, "--env", "live", "--can", "send,read", "--config", "belfry.toml"])
+        .args([
+            "keys",
+            "create",
+            "--tenant",
+            tenant,
+            "--env",
+            "live",
+            "--permissions",
+            "send,read",
+            "--config",
+            "belfry.toml",
+        ])
         .args(["--output", "json"])
         .current_dir(server_dir.folder())
         .output()

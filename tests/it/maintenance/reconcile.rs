@@ -199,7 +199,7 @@ fn an_event_log_is_compared_with_all_tenants_records_in_the_period_only() {
         assert_eq!(report["states"], json!({"accepted": 120, "scheduled": 1}));
         let (exit_code, earlier_period_report) = run_cli_json(
             server,
-            &["reconcile", "--from", "3h", "--until", "1h", "--log", "o=events.jsonl", "--no-keep"],
+            &["reconcile", "--from", "3h", "--until", "1h", "--log", "o=events.jsonl", "--no-save"],
         );
         assert_eq!(
             (exit_code, summarize_findings(&earlier_period_report), &earlier_period_report["sends"]),

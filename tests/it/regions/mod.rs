@@ -97,7 +97,7 @@ fn one_api_key_works_in_both_regions_and_following_the_redirect_sends_once() {
         let output = command.args(args).output().unwrap();
         (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
     };
-    let copy_key_args = ["keys", "create", "--tenant", "acme", "--same-as", "key"];
+    let copy_key_args = ["keys", "create", "--tenant", "acme", "--import", "key"];
     assert_eq!(run_cli(KEY, &[&copy_key_args[..], &["--env", "test"]].concat()).0, 2);
     assert_eq!(run_cli(KEY, &copy_key_args).0, 0);
     let (exit_code, stderr) = run_cli(KEY, &copy_key_args);

@@ -23,7 +23,7 @@ pub struct CancelArgs {
     #[command(flatten)]
     filters: NotificationFilters,
     /// Reason to record in the timelines; required with filters, except for a dry run
-    #[arg(long = "reason", visible_alias = "why", value_name = "TEXT")]
+    #[arg(long = "reason", value_name = "TEXT")]
     why: Option<String>,
     /// Only count what the filters match
     #[arg(long, conflicts_with = "id")]

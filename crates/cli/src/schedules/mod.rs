@@ -77,7 +77,7 @@ pub struct SetArgs {
     #[arg(long, value_enum)]
     missed: Option<MissedPolicyArg>,
     /// With catch-up: how many of the most recent missed runs to make up
-    #[arg(long = "max-catch-up", visible_alias = "most", value_name = "NUMBER")]
+    #[arg(long = "max-catch-up", value_name = "NUMBER")]
     most: Option<u16>,
     /// The last time at which the schedule may run, such as 2026-12-24T18:00:00Z
     #[arg(long, value_name = "TIME")]

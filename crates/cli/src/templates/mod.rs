@@ -68,7 +68,7 @@ pub struct DiffArgs {
     #[arg(long, value_name = "FOLDER")]
     from: Option<PathBuf>,
     /// The folder with the new templates; default: templates.path in the configuration
-    #[arg(long, alias = "folder", value_name = "FOLDER")]
+    #[arg(long, value_name = "FOLDER")]
     to: Option<PathBuf>,
     /// The recipient's language tag; default: every available language
     #[arg(long)]

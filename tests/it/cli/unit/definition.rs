@@ -41,33 +41,6 @@ fn every_argument_has_help_text() {
 }
 
 #[test]
-fn legacy_names_parse_like_the_current_ones() {
-    for (command, legacy_name, current_name) in [
-        ("cancel --group g NAME text", "--why", "--reason"),
-        ("cancel NAME shop", "--asked-by", "--requester"),
-        ("drill NAME at_most_once", "--class", "--guarantee"),
-        ("find NAME shop", "--asked-by", "--requester"),
-        ("keys create NAME read,admin", "--can", "--permissions"),
-        ("keys create NAME file", "--same-as", "--import"),
-        ("pauses add all NAME", "--forced", "--force"),
-        ("pauses add all NAME text", "--why", "--reason"),
-        ("preferences NAME ann", "forget", "delete"),
-        ("reconcile NAME", "--no-keep", "--no-save"),
-        ("redrive dlv_000000000000000000000001 NAME 2", "--after-send", "--expected-send"),
-        ("resolve dlv_000000000000000000000001 --to failed NAME text", "--why", "--reason"),
-        ("restored cancel NAME text", "--why", "--reason"),
-        ("schedules set s --cron @daily --time-zone UTC --notification n.json NAME 3", "--most", "--max-catch-up"),
-        ("send-again dlv_000000000000000000000001 NAME 2", "--after-send", "--expected-send"),
-    ] {
-        let parse = |name: &str| {
-            let line = format!("belfry {}", command.replace("NAME", name));
-            Cli::command().try_get_matches_from(line.split(' ')).unwrap_or_else(|error| panic!("{line}: {error}"))
-        };
-        assert_eq!(parse(legacy_name), parse(current_name), "{command}");
-    }
-}
-
-#[test]
 fn the_drill_accepts_both_names_of_a_guarantee() {
     for (legacy, current) in [("send_then_record", "at_least_once"), ("record_then_send", "at_most_once")] {
         for name in [legacy, current] {
