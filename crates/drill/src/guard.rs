@@ -44,49 +44,25 @@ impl Guard {
         Self::EarlyReceiptHeld,
     ];
 
-    /// The stable identifier, used in JSON.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::IdempotencyKey => "Idempotency-Key",
             Self::Unique => "unique",
-            Self::SharedRecord => "the record is the key table",
-            Self::DurableBeforeReply => "durable before 202",
-            Self::EventId => "the event's own id",
-            Self::DurableBeforeAck => "durable before the ack",
-            Self::LeaseExpiry => "leases lapse",
-            Self::LeaseGate => "no call without a lease",
-            Self::Fence => "fence",
-            Self::AttemptedMark => "spent mark",
-            Self::ExpiredLeaseIsUnknown => "spent and lapsed is unknown",
-            Self::TimeoutIsUnknown => "a time-out is unknown",
-            Self::StableKey => "one key for all attempts",
-            Self::CollapseId => "one collapse id",
-            Self::ReceiptsStored => "receipts are remembered",
-            Self::EarlyReceiptHeld => "an early receipt is held",
-        }
-    }
-
-    /// The text shown to people.
-    #[must_use]
-    pub const fn label(self) -> &'static str {
-        match self {
             Self::SharedRecord => "shared idempotency records",
+            Self::DurableBeforeReply => "durable before 202",
             Self::EventId => "deduplication by event id",
+            Self::DurableBeforeAck => "durable before the ack",
             Self::LeaseExpiry => "lease expiry",
+            Self::LeaseGate => "no call without a lease",
             Self::Fence => "fencing token",
             Self::AttemptedMark => "attempt recorded first",
             Self::ExpiredLeaseIsUnknown => "expired lease is unknown",
             Self::TimeoutIsUnknown => "timeout is unknown",
+            Self::StableKey => "one key for all attempts",
+            Self::CollapseId => "one collapse id",
             Self::ReceiptsStored => "receipt deduplication",
             Self::EarlyReceiptHeld => "early receipts are stored",
-            Self::IdempotencyKey
-            | Self::Unique
-            | Self::DurableBeforeReply
-            | Self::DurableBeforeAck
-            | Self::LeaseGate
-            | Self::StableKey
-            | Self::CollapseId => self.name(),
         }
     }
 

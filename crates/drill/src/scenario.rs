@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 use crate::Guard;
 
 macro_rules! named_enum {
-    ($(#[$doc:meta])* $kind:ident { $($member:ident = $name:literal $(=> $label:literal)?,)+ }) => {
+    ($(#[$doc:meta])* $kind:ident { $($member:ident = $name:literal,)+ }) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum $kind { $($member),+ }
@@ -14,16 +14,9 @@ macro_rules! named_enum {
         impl $kind {
             pub const ALL: &[Self] = &[$(Self::$member),+];
 
-            /// The stable identifier, used in JSON.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$member => $name),+ }
-            }
-
-            /// The display text. Defaults to the name if the variant has no label.
-            #[must_use]
-            pub const fn label(self) -> &'static str {
-                match self { $(Self::$member => [$($label,)? $name][0]),+ }
             }
         }
 
@@ -31,9 +24,9 @@ macro_rules! named_enum {
             type Err = String;
 
             fn from_str(text: &str) -> Result<Self, String> {
-                let labels = Self::ALL.iter().map(|variant| variant.label()).collect::<Vec<_>>().join(", ");
-                let is_match = |variant: &Self| variant.name() == text || variant.label() == text;
-                Self::ALL.iter().copied().find(is_match).ok_or_else(|| format!("must be one of {labels}"))
+                let names = Self::ALL.iter().map(|variant| variant.name()).collect::<Vec<_>>().join(", ");
+                let found = Self::ALL.iter().copied().find(|variant| variant.name() == text);
+                found.ok_or_else(|| format!("must be one of {names}"))
             }
         }
 
@@ -62,33 +55,31 @@ named_enum!(
 named_enum!(
     /// The delivery guarantee: `SendThenRecord` is at least once, and `RecordThenSend` is at most once.
     Class {
-        SendThenRecord = "send_then_record" => "at_least_once",
-        RecordThenSend = "record_then_send" => "at_most_once",
+        SendThenRecord = "at_least_once",
+        RecordThenSend = "at_most_once",
     }
 );
 
 named_enum!(
     /// The fault to inject.
     Fault {
-        DoubleTap = "a double tap" => "double submit",
-        LostReply = "retries after a lost reply" => "retries after a lost response",
-        FreshKeys = "each tap with a fresh key" => "each submit with a new key",
-        ProxyRetries = "the proxy repeats it to another node" => "the proxy retries on another node",
-        KilledBeforeReply = "killed after the commit, before the reply"
-            => "crash after the commit, before the response",
-        KilledAfterReply = "killed right after the reply" => "crash right after the response",
-        PublishedTwice = "a relay publishes it twice" => "the event is published twice",
-        KilledBeforeAccept = "killed between receive and commit" => "crash between receive and commit",
-        KilledBeforeAck = "killed after the commit, before the ack" => "crash after the commit, before the ack",
-        KilledBeforeCall = "killed between claim and call" => "crash between claim and call",
-        KilledInCall = "killed in the call, the provider has it" => "crash mid-call, after the provider accepted",
-        KilledBeforeSettle = "killed after the call, before the settle" => "crash before the outcome is recorded",
-        SuspendedBeforeCall = "stopped at the call for longer than its lease"
-            => "paused before the call until the lease expires",
-        SuspendedThenReports = "stopped, and reports when another has sent" => "paused, then reports after a takeover",
-        TimedOut = "a time-out after the provider took it" => "timeout after the provider accepted",
-        DuplicateCallbacks = "\"did not arrive\" is told again and again" => "duplicate failure callbacks",
-        EarlyCallback = "it comes while a dead worker has the claim" => "callback before the attempt is recorded",
+        DoubleTap = "double submit",
+        LostReply = "retries after a lost response",
+        FreshKeys = "each submit with a new key",
+        ProxyRetries = "the proxy retries on another node",
+        KilledBeforeReply = "crash after the commit, before the response",
+        KilledAfterReply = "crash right after the response",
+        PublishedTwice = "the event is published twice",
+        KilledBeforeAccept = "crash between receive and commit",
+        KilledBeforeAck = "crash after the commit, before the ack",
+        KilledBeforeCall = "crash between claim and call",
+        KilledInCall = "crash mid-call, after the provider accepted",
+        KilledBeforeSettle = "crash before the outcome is recorded",
+        SuspendedBeforeCall = "paused before the call until the lease expires",
+        SuspendedThenReports = "paused, then reports after a takeover",
+        TimedOut = "timeout after the provider accepted",
+        DuplicateCallbacks = "duplicate failure callbacks",
+        EarlyCallback = "callback before the attempt is recorded",
     }
 );
 

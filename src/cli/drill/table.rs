@@ -56,19 +56,19 @@ impl DrillTable {
     }
 
     pub fn format_hop(&self, hop: Hop) -> String {
-        format!("{}\n", self.output.paint(Colour::Bold, hop.label()))
+        format!("{}\n", self.output.paint(Colour::Bold, hop.name()))
     }
 
     /// Formats the start of a row; the results are appended after the scenario has run.
     pub fn format_scenario(&self, scenario: &DrillScenario) -> String {
-        let (fault_label, class_label) = (scenario.fault.label(), scenario.class.label());
+        let (fault_label, class_label) = (scenario.fault.name(), scenario.class.name());
         if self.is_narrow() {
             return format!("{:<COMBINED_WIDTH$}", format!("  {fault_label}, {class_label}"));
         }
         format!(
             "{:<FAULT_WIDTH$}{class_label:<GUARANTEE_WIDTH$}{:<GUARD_WIDTH$}",
             format!("  {fault_label}"),
-            scenario.guard.label()
+            scenario.guard.name()
         )
     }
 
@@ -87,7 +87,7 @@ impl DrillTable {
         };
         if is_narrow {
             let available_width = self.output.width.map(|width| width.saturating_sub(4).max(16));
-            let second_line = wrap_text(&format!("{}: {result_text}", report.guard.label()), available_width, 4);
+            let second_line = wrap_text(&format!("{}: {result_text}", report.guard.name()), available_width, 4);
             return format!("{with_guard_cell}{without_guard_cell}\n    {second_line}\n");
         }
         format!("{with_guard_cell}{without_guard_cell}  {result_text}\n")

@@ -74,21 +74,21 @@ fn assert_damage_without_each_guard(report: &Value) {
             expected_copies.into()
         ))
     );
-    let (at_least_once, at_most_once) = ("send_then_record", "record_then_send");
+    let (at_least_once, at_most_once) = ("at_least_once", "at_most_once");
     for (guard, fault, class, expected_copies, guarantee) in [
-        ("the record is the key table", "the proxy repeats it to another node", at_least_once, 2, "P2"),
-        ("durable before 202", "killed right after the reply", at_least_once, 0, "P1"),
-        ("durable before 202", "killed right after the reply", at_most_once, 0, "P1"),
-        ("durable before the ack", "killed between receive and commit", at_least_once, 0, "P1"),
-        ("the event's own id", "killed after the commit, before the ack", at_most_once, 2, "P2"),
-        ("leases lapse", "killed between claim and call", at_least_once, 0, "P3"),
-        ("no call without a lease", "stopped at the call for longer than its lease", at_least_once, 2, ""),
-        ("fence", "stopped, and reports when another has sent", at_least_once, 2, ""),
-        ("fence", "stopped, and reports when another has sent", at_most_once, 2, "P3"),
-        ("spent mark", "killed in the call, the provider has it", at_most_once, 2, "P3"),
-        ("spent and lapsed is unknown", "killed after the call, before the settle", at_most_once, 2, "P3"),
-        ("a time-out is unknown", "a time-out after the provider took it", at_most_once, 2, "P3"),
-        ("one key for all attempts", "a time-out after the provider took it", at_least_once, 2, "P4"),
+        ("shared idempotency records", "the proxy retries on another node", at_least_once, 2, "P2"),
+        ("durable before 202", "crash right after the response", at_least_once, 0, "P1"),
+        ("durable before 202", "crash right after the response", at_most_once, 0, "P1"),
+        ("durable before the ack", "crash between receive and commit", at_least_once, 0, "P1"),
+        ("deduplication by event id", "crash after the commit, before the ack", at_most_once, 2, "P2"),
+        ("lease expiry", "crash between claim and call", at_least_once, 0, "P3"),
+        ("no call without a lease", "paused before the call until the lease expires", at_least_once, 2, ""),
+        ("fencing token", "paused, then reports after a takeover", at_least_once, 2, ""),
+        ("fencing token", "paused, then reports after a takeover", at_most_once, 2, "P3"),
+        ("attempt recorded first", "crash mid-call, after the provider accepted", at_most_once, 2, "P3"),
+        ("expired lease is unknown", "crash before the outcome is recorded", at_most_once, 2, "P3"),
+        ("timeout is unknown", "timeout after the provider accepted", at_most_once, 2, "P3"),
+        ("one key for all attempts", "timeout after the provider accepted", at_least_once, 2, "P4"),
     ] {
         let (actual_copies, broken_guarantees) = result_without_guard(guard, fault, class);
         assert!(
@@ -116,11 +116,11 @@ fn assert_report_fields(report: &Value) {
 
 #[test]
 fn slow_a_single_hop_on_sqlite_needs_no_redis() {
-    let report = run_drill(&["--store", "sqlite", "--hop", "worker", "--guarantee", "record_then_send"]);
+    let report = run_drill(&["--store", "sqlite", "--hop", "worker", "--guarantee", "at_most_once"]);
     assert_eq!(report["store"], "sqlite");
     assert!(rows(&report).len() >= 4, "{report}");
     for row in rows(&report) {
-        assert_eq!((&row["hop"], &row["class"]), (&"worker".into(), &"record_then_send".into()));
+        assert_eq!((&row["hop"], &row["class"]), (&"worker".into(), &"at_most_once".into()));
         assert_ne!(row["with"], row["without"], "{row}");
     }
     let run_seeded = || run_drill(&["--store", "sqlite", "--hop", "app", "--seed", "11"]);

@@ -39,12 +39,3 @@ fn every_argument_has_help_text() {
         commands.extend(command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set()).cloned());
     }
 }
-
-#[test]
-fn the_drill_accepts_both_names_of_a_guarantee() {
-    for (legacy, current) in [("send_then_record", "at_least_once"), ("record_then_send", "at_most_once")] {
-        for name in [legacy, current] {
-            assert!(Cli::try_parse_from(["belfry", "drill", "--guarantee", name]).is_ok(), "{name}");
-        }
-    }
-}
