@@ -105,7 +105,7 @@ impl DrillTable {
             (true, false) => self.output.paint(Colour::Yellow, "With all guards on, no guarantee was violated."),
             (false, _) => self.output.paint(Colour::Red, "With all guards on, a guarantee was violated."),
         };
-        let ineffective_guards: Vec<&str> = guards_without_effect(reports).map(Guard::label).collect();
+        let ineffective_guards: Vec<&str> = guards_without_effect(reports).map(Guard::name).collect();
         let ineffective_guards = match ineffective_guards.as_slice() {
             [] => String::new(),
             guards => format!("Disabling these guards caused no damage: {}.\n", guards.join(", ")),

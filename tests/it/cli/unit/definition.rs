@@ -1,7 +1,7 @@
 //! The command-line definition: its help text and its legacy names.
 
 use belfry::cli::Cli;
-use clap::{CommandFactory as _, Parser as _};
+use clap::CommandFactory as _;
 
 #[test]
 fn clap_definition_is_valid() {
