@@ -16,7 +16,7 @@ use crate::webhook_sink::{WebhookSink, provider_config};
 
 /// Purges records after a second. Uses the configuration keys of version 0.1.0, which every version accepts.
 const SHORT_RETENTION_CONFIG: &str =
-    "[engine]\npurge = \"1s\"\n[remember]\nrecord = \"1s\"\n[classes.receipt]\nkeep_content = \"0s\"\n";
+    "[engine]\npurge_interval = \"1s\"\n[retention]\nrecord = \"1s\"\n[classes.receipt]\ncontent_retention = \"0s\"\n";
 const MESSAGES_PER_SAMPLE: usize = 20_000;
 
 struct GrowingStore {

@@ -19,7 +19,7 @@ const SAMPLE_SIZE: usize = 100_000;
 /// Number of notifications sent before the first memory reading, so that scripts and shared keys are not counted.
 const WARM_UP_COUNT: usize = 200;
 /// Purges content right after sending. Uses the configuration keys of version 0.1.0, which every version accepts.
-const NO_CONTENT_CONFIG: &str = "[engine]\npurge = \"1s\"\n[classes.receipt]\nkeep_content = \"0s\"\n";
+const NO_CONTENT_CONFIG: &str = "[engine]\npurge_interval = \"1s\"\n[classes.receipt]\ncontent_retention = \"0s\"\n";
 
 const PROJECTED_RATE_PER_SECOND: f64 = 10.0;
 // The defaults in config/default.toml, in seconds. Tombstones last as long as records.

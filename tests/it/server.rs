@@ -135,7 +135,7 @@ impl LiveServer {
 
     fn write_config_file(&self, sections: &str) -> ConfigSources {
         let config_path = self.dir.path().join("belfry.toml");
-        let text = format!("{}[engine]\npoll = \"20ms\"\n{sections}", self.store_config);
+        let text = format!("{}[engine]\npoll_interval = \"20ms\"\n{sections}", self.store_config);
         std::fs::write(&config_path, text.replace("{dir}", &self.dir.path().to_string_lossy())).unwrap();
         ConfigSources { file: Some(config_path), env: [("BELFRY_BOOTSTRAP_KEY".to_owned(), KEY.to_owned())].into() }
     }

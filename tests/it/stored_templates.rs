@@ -97,7 +97,7 @@ fn a_retry_is_byte_identical_after_the_template_and_the_brand_change() {
 #[test]
 fn slow_a_digest_collects_the_items_of_one_version_and_outlives_a_purge() {
     // The digest is sent when it is full, never because of its window.
-    let config = "[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 2\n";
+    let config = "[classes.activity]\nguarantee = 'at_least_once'\ndigest_window = '1h'\ndigest_max_items = 2\n";
     on_both_stores(config, |server| {
         let item = json!({"class": "activity", "template": "note", "to": {"email": "ada@example.com"}});
         for (key, subject) in [("1", "Older"), ("2", "Newer"), ("3", "Older")] {

@@ -13,7 +13,7 @@ use crate::server::LiveServer;
 /// Returns a configuration with a class that batches digests for `window`.
 fn digest_config(window: &str) -> String {
     format!(
-        "[classes.activity]\norder = \"send_then_record\"\ndigest_window = \"{window}\"\ndigest_max_items = 3\n\
+        "[classes.activity]\nguarantee = \"at_least_once\"\ndigest_window = \"{window}\"\ndigest_max_items = 3\n\
          [channels.email]\nproviders = [\"pretend\"]\n[providers.pretend]\nkind = \"outbox\"\n\
          [templates]\npath = \"{{dir}}/templates\"\n"
     )

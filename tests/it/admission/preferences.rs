@@ -14,7 +14,7 @@ fn start_with_deferring_relay() -> (LiveServer, SmtpStub) {
     let config = format!(
         "[channels.email]\nproviders = [\"main\"]\n[providers.main]\nkind = \"smtp\"\nurl = \"{}\"\n\
          from = \"Shop <no-reply@example.com>\"\n[classes.transactional.retry]\nbase = \"50ms\"\ncap = \"100ms\"\n\
-         [classes.news]\norder = \"record_then_send\"\nchannels = [\"email\", \"sms\"]\ndefaults = {{ all = false, sms = true }}\n",
+         [classes.news]\nguarantee = \"at_most_once\"\nchannels = [\"email\", \"sms\"]\ndefaults = {{ all = false, sms = true }}\n",
         stub.url()
     );
     (LiveServer::start(runtime, &config, &[]), stub)
@@ -107,7 +107,7 @@ fn a_message_to_an_address_waits_while_its_holder_is_unreadable() {
 
 #[test]
 fn a_class_with_an_escalation_lists_the_channels_of_its_steps() {
-    let config = "[classes.alert]\norder = 'record_then_send'\n\
+    let config = "[classes.alert]\nguarantee = 'at_most_once'\n\
         escalation = { first = 'inbox', then = [{ after = '5m', unless = 'seen', channel = 'sms' }] }\n";
     let app = LiveServer::start(Builder::new_multi_thread().enable_all().build().unwrap(), config, &[]);
     let preferences = app.get("/v1/preferences/ann");

@@ -76,7 +76,7 @@ fn another_node_learns_of_a_new_brand() {
 #[test]
 fn slow_digests_never_mix_brands() {
     // Each digest is sent when it is full, never because of its window.
-    let config = "[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 2\n";
+    let config = "[classes.activity]\nguarantee = 'at_least_once'\ndigest_window = '1h'\ndigest_max_items = 2\n";
     on_both_stores(config, |server| {
         for id in ["a", "b"] {
             server.put(&format!("/v1/brands/{id}"), &json!({"name": id}));

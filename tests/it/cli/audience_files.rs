@@ -11,7 +11,7 @@ const TEMPLATE_TEXT: &str = "{{ first_name }} {{ zip }} {{ 'gold' if points > 10
                     {{ total|decimal(2) }} {{ due|date('long') }}";
 
 const CONFIG: &str = "[templates]\npath = \"{dir}/templates\"\n\
-                      [classes.activity]\norder = \"send_then_record\"\ndigest_window = \"1h\"\ndigest_max_items = 3\n";
+                      [classes.activity]\nguarantee = \"at_least_once\"\ndigest_window = \"1h\"\ndigest_max_items = 3\n";
 
 fn start_server(template: &str) -> LiveServer {
     LiveServer::start_with(Runtime::new().unwrap(), None, CONFIG, |dir| {

@@ -52,7 +52,7 @@ fn every_config_error_includes_its_key() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(
         dir.path().join("bad.toml"),
-        "[http]\nlistne = \"127.0.0.1:1\"\n[caps.x]\nper = \"scope\"\nlimit = 0\nwindow = \"1h\"\nthen = \"defer\"\n\
+        "[http]\nlistne = \"127.0.0.1:1\"\n[caps.x]\nper = \"scope\"\nlimit = 0\nwindow = \"1h\"\non_limit = \"defer\"\n\
          [classes.digest]\nresend_limit = 3\ncaps = [\"x\"]\n[store]\nkind = \"oracle\"\n",
     )
     .unwrap();
@@ -144,7 +144,7 @@ fn check_config_and_serve_reject_the_same_configurations() {
 fn a_cap_on_an_unknown_template_is_rejected_with_its_name() {
     let dir = tempfile::tempdir().unwrap();
     let text = "[classes.receipt]\ncaps = [\"hourly\"]\n[caps.hourly]\nper = \"address\"\nlimit = 1\nwindow = \"1h\"\n\
-                then = \"defer\"\ntemplates = [\"recept\"]\n";
+                on_limit = \"defer\"\ntemplates = [\"recept\"]\n";
     std::fs::write(dir.path().join("belfry.toml"), text).unwrap();
     for command in [&["check-config"][..], &["serve", "--port", "0"]] {
         let output = run(dir.path(), &[command, &["--config", "belfry.toml"]].concat(), &[]);

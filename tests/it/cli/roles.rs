@@ -25,7 +25,7 @@ impl TestCluster {
         let folder = tempfile::tempdir().unwrap();
         let config = format!(
             "[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\nprefix = \"{prefix}\"\n\
-             [classes.receipt]\norder = \"send_then_record\"\nlease = \"1s\"\nbudget_exempt = true\n",
+             [classes.receipt]\nguarantee = \"at_least_once\"\nlease = \"1s\"\nbudget_exempt = true\n",
             shared()
         );
         std::fs::write(folder.path().join("belfry.toml"), config).unwrap();

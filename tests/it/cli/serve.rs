@@ -131,7 +131,7 @@ fn sighup_reloads_all_or_nothing() {
     let new_class_args = [&["send", "--class", "news"][..], &SEND_ARGS[3..]].concat();
     assert_eq!(run(dir, &new_class_args, &[]).code, 2, "there is no such class yet");
 
-    std::fs::write(&config_file, "[classes.news]\norder = \"record_then_send\"\n").unwrap();
+    std::fs::write(&config_file, "[classes.news]\nguarantee = \"at_most_once\"\n").unwrap();
     server.signal(Signal::HUP);
     let deadline = Instant::now() + Duration::from_secs(30);
     while run(dir, &new_class_args, &[]).code != 0 {

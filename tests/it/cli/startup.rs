@@ -15,7 +15,7 @@ use super::{belfry_command, run};
 #[test]
 fn the_lifecycle_is_logged_from_start_to_stop() {
     let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("belfry.toml"), "[providers.pretend]\nkind = \"outbox\"\n[classes.news]\norder = \"record_then_send\"\ntitles = { en = \"Summaries\" }\n").unwrap();
+    std::fs::write(dir.path().join("belfry.toml"), "[providers.pretend]\nkind = \"outbox\"\n[classes.news]\nguarantee = \"at_most_once\"\ntitles = { en = \"Summaries\" }\n").unwrap();
     let server = ServerProcess::start(
         dir.path(),
         &["--port", "0", "--config", "belfry.toml"],

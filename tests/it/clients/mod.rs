@@ -49,7 +49,7 @@ impl TestRegion {
         let regions = [(); 2].map(|()| Self::start(""));
         for (name, region) in ["eu", "us"].iter().zip(&regions) {
             region.server.reload(&format!(
-                "[region]\nname = '{name}'\ndefault = 'eu'\nhomes = {{ eu = '{}', us = '{}' }}\nrecipients.us = ['us-']\n",
+                "[region]\nname = '{name}'\ndefault = 'eu'\nurls = {{ eu = '{}', us = '{}' }}\nrecipients.us = ['us-']\n",
                 regions[0].url, regions[1].url
             ));
         }

@@ -99,7 +99,7 @@ fn unusable_public_url_warns_only_when_email_is_really_sent() {
 
 #[test]
 fn duplicate_class_titles_warn_per_language() {
-    let text = "[classes.news]\norder = \"record_then_send\"\ntitles = { en = \"News and offers\", de = \"Neues\" }\n";
+    let text = "[classes.news]\nguarantee = \"at_most_once\"\ntitles = { en = \"News and offers\", de = \"Neues\" }\n";
     let [ConfigWarning { key, message, is_serious: false }] = &ConfigDir::new().load(text).unwrap().warnings()[..]
     else {
         panic!()

@@ -321,7 +321,7 @@ fn redis_password_is_loaded_and_never_shown() {
 fn custom_class_requires_only_order_and_defaults_to_transactional_settings() {
     let dir = ConfigDir::new();
     let config = dir
-        .load("[classes.news]\norder = \"send_then_record\"\n[classes.nudge]\norder = \"record_then_send\"\n")
+        .load("[classes.news]\nguarantee = \"at_least_once\"\n[classes.nudge]\nguarantee = \"at_most_once\"\n")
         .unwrap();
     let classes = config.policy_parts().classes;
     let mut expected = classes["transactional"].clone();
@@ -425,7 +425,7 @@ fn keys_read_only_at_startup_need_a_restart() {
 
 #[test]
 fn all_problems_are_reported_together() {
-    let text = "[http]\nlisten = 1\nidel_timeout = \"1s\"\nmax_connections = -1\n[engine]\npoll = true\n\
+    let text = "[http]\nlisten = 1\nidel_timeout = \"1s\"\nmax_connections = -1\n[engine]\npoll_interval = true\n\
         [classes.receipt]\nlease = \"soon\"\n[quiet_hours]\n[providers.a]\nkind = \"pigeon\"\n[providers.b]\nkind = \"smtp\"\nfrom = \"x\"\nurl = \"y\"\n";
     let errors = ConfigDir::new().load(text).map(|_| ()).unwrap_err();
     let keys: Vec<&str> = errors.problems.iter().map(|problem| problem.key.as_str()).collect();

@@ -5,7 +5,7 @@ use super::{Config, ConfigDir, ConfigSources};
 /// Pairs of file contents and the fragments that the error message must contain.
 const INVALID_CONFIGS: &[(&str, &[&str])] = &[
     ("[http.rate_limit]\nrate = 5\n", &["http.rate_limit: missing key \"per\""]),
-    ("[http]\nlimit = 5\n", &["http.rate_limit: expected a table, found a number"]),
+    ("[http]\nrate_limit = 5\n", &["http.rate_limit: expected a table, found a number"]),
     ("[http.rate_limit]\nrate = 0\nper = \"1s\"\n", &["http.rate_limit.rate: must be from 1 to 1000000"]),
     ("[http.rate_limit]\nrate = 5\nper = \"2d\"\n", &["http.rate_limit.per: must be from 1ms to 1d"]),
     ("[http.rate_limit]\nrate = 5\nper = \"1s\"\nburst = 0\n", &["http.rate_limit.burst: must be at least 1"]),
@@ -54,10 +54,13 @@ const INVALID_CONFIGS: &[(&str, &[&str])] = &[
     ),
     ("http = 5\n", &["http: expected a table, found a number"]),
     ("classes = 5\n", &["classes: expected tables: [classes.<name>]"]),
-    ("[engine]\npoll = 5\n", &["engine.poll_interval: expected a quoted duration with a unit, such as \"5s\""]),
-    ("[engine]\npoll = \"5 parsecs\"\n", &["engine.poll_interval: expected a duration such as"]),
     (
-        "[engine]\npoll = \"0s\"\n[outbox]\nconcurrency = 0\n",
+        "[engine]\npoll_interval = 5\n",
+        &["engine.poll_interval: expected a quoted duration with a unit, such as \"5s\""],
+    ),
+    ("[engine]\npoll_interval = \"5 parsecs\"\n", &["engine.poll_interval: expected a duration such as"]),
+    (
+        "[engine]\npoll_interval = \"0s\"\n[outbox]\nconcurrency = 0\n",
         &["outbox.concurrency: must be at least 1", "engine.poll_interval: must be greater"],
     ),
     ("[outbox]\nconcurrency = 99999\n", &["outbox.concurrency: expected a whole number from 1 to 65535, found 99999"]),
@@ -102,7 +105,7 @@ const INVALID_CONFIGS: &[(&str, &[&str])] = &[
              (10h)"],
     ),
     (
-        "[classes.code]\ncaps = [\"x\"]\n[caps.x]\nper = \"address\"\nlimit = -1\nwindow = \"1h\"\nthen = \"defer\"\n",
+        "[classes.code]\ncaps = [\"x\"]\n[caps.x]\nper = \"address\"\nlimit = -1\nwindow = \"1h\"\non_limit = \"defer\"\n",
         &["caps.x.limit: expected a whole number from 1 to 10000"],
     ),
     (
@@ -227,7 +230,7 @@ const INVALID_CONFIGS: &[(&str, &[&str])] = &[
     ),
     ("[classes.digest]\nresend_limit = 2\n", &["classes.digest.resend_limit: must be 0: an at_most_once class never"]),
     (
-        "[classes.code]\nwindow = \"5m\"\nlease = \"1ms\"\n",
+        "[classes.code]\ndedup_window = \"5m\"\nlease = \"1ms\"\n",
         &["classes.code.lease: must be at least 500ms", "classes.code.dedup_window:"],
     ),
     ("[classes.code]\nretry = { max_attempts = 0 }\n", &["classes.code.retry.max_attempts: must be at least 1"]),
@@ -271,40 +274,46 @@ const INVALID_SMTP_CONFIGS: &[(&str, &str)] = &[
         "url = \"smtp://mail\"\ntimeouts = { conect = \"60s\" }",
         "providers.m.timeouts.conect: unknown key; did you mean \"connect\"?",
     ),
-    ("url = \"smtp://mail\"\npace = { rate = 5 }", "providers.m.rate_limit: missing key \"per\""),
-    ("url = \"smtp://mail\"\npace = 5", "providers.m.rate_limit: expected a table, found a number"),
-    ("url = \"smtp://mail\"\npace = { rate = 5, per = 1 }", "providers.m.rate_limit.per: expected a quoted duration"),
+    ("url = \"smtp://mail\"\nrate_limit = { rate = 5 }", "providers.m.rate_limit: missing key \"per\""),
+    ("url = \"smtp://mail\"\nrate_limit = 5", "providers.m.rate_limit: expected a table, found a number"),
     (
-        "url = \"smtp://mail\"\npace = { rate = 0, per = \"1s\" }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = 1 }",
+        "providers.m.rate_limit.per: expected a quoted duration",
+    ),
+    (
+        "url = \"smtp://mail\"\nrate_limit = { rate = 0, per = \"1s\" }",
         "providers.m.rate_limit.rate: must be from 1 to 1000000",
     ),
-    ("url = \"smtp://mail\"\npace = { rate = 5, per = \"2d\" }", "providers.m.rate_limit.per: must be from 1ms to 1d"),
     (
-        "url = \"smtp://mail\"\npace = { rate = 5, per = \"1s\", burst = 0 }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"2d\" }",
+        "providers.m.rate_limit.per: must be from 1ms to 1d",
+    ),
+    (
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"1s\", burst = 0 }",
         "providers.m.rate_limit.burst: must be at least 1",
     ),
     (
-        "url = \"smtp://mail\"\npace = { rate = 5, per = \"1s\", warm_up = { starts = \"soon\", days = [5] } }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"1s\", warm_up = { starts = \"soon\", days = [5] } }",
         "providers.m.rate_limit.warm_up.starts: expected a date such as \"2026-12-01\"",
     ),
     (
-        "url = \"smtp://mail\"\npace = { rate = 5, per = \"1s\", warm_up = { starts = 2026-12-01, days = [5] } }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"1s\", warm_up = { starts = 2026-12-01, days = [5] } }",
         "providers.m.rate_limit.warm_up.starts: expected a date such as \"2026-12-01\"",
     ),
     (
-        "url = \"smtp://mail\"\npace = { rate = 5, per = \"1s\", warm_up = { starts = \"2026-12-01\", days = [] } }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"1s\", warm_up = { starts = \"2026-12-01\", days = [] } }",
         "providers.m.rate_limit.warm_up.days: must have 1 to 90 entries",
     ),
     (
-        "url = \"smtp://mail\"\npace = { rate = 5, per = \"1s\", warm_up = { starts = \"2026-12-01\", days = [5, 50, 6] } }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"1s\", warm_up = { starts = \"2026-12-01\", days = [5, 50, 6] } }",
         "providers.m.rate_limit.warm_up.days: must not decrease from one day to the next",
     ),
     (
-        "url = \"smtp://mail\"\npace = { rate = 5, per = \"1s\", warm_up = { start = \"2026-12-01\", days = [5] } }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"1s\", warm_up = { start = \"2026-12-01\", days = [5] } }",
         "providers.m.rate_limit.warm_up.start: unknown key; did you mean \"starts\"?",
     ),
     (
-        "url = \"smtp://mail\"\npace = { rate = 5, per = \"1s\", bust = 10 }",
+        "url = \"smtp://mail\"\nrate_limit = { rate = 5, per = \"1s\", bust = 10 }",
         "providers.m.rate_limit.bust: unknown key; did you mean \"burst\"?",
     ),
     (

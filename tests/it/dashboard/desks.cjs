@@ -30,10 +30,10 @@ const settings = once(server.listen(0, "127.0.0.1"), "listening").then(() => {
     ${provider("second")}
     templates.path = "${templates}"
     codes.limit = 2
-    caps.daily = { per = "recipient", limit = 1, window = "1h", then = "defer" }
+    caps.daily = { per = "recipient", limit = 1, window = "1h", on_limit = "defer" }
     classes.transactional.caps = ["daily"]
     classes.transactional.quiet_hours = { from = "${hour(0.5)}", to = "${hour(3)}", zone = "UTC" }
-    classes.digest.gather = "1h"`;
+    classes.digest.digest_window = "1h"`;
 });
 
 const mail = (more) => ({

@@ -3,7 +3,7 @@ const assert = require("node:assert/strict");
 const fs = require("node:fs");
 
 require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, open, picture, KEY, PASSWORD }) => {
-  const second = await another('classes.news.order = "send_then_record"\ntraces.sample = 0.5');
+  const second = await another('classes.news.guarantee = "at_least_once"\ntraces.sample = 0.5');
   const ask = (at, call, headers, body) =>
     fetch(at + call.split(" ")[1], {
       method: call.split(" ")[0],

@@ -189,7 +189,8 @@ fn other_rejections_create_no_suppressions() {
 fn a_resend_after_an_unknown_outcome_is_parked_if_the_sender_has_changed() {
     let app = SmtpApp::new(SmtpScript::default().always(SmtpStage::Dot, SmtpAction::Disconnect));
     let config_with_sender = |from: &str| {
-        app.config(from) + "max_attempts = 1000\n[classes.receipt]\norder = \"send_then_record\"\nresend_limit = 1000\n"
+        app.config(from)
+            + "max_attempts = 1000\n[classes.receipt]\nguarantee = \"at_least_once\"\nresend_limit = 1000\n"
     };
     app.server.reload(&config_with_sender("no-reply@example.com"));
     let id = app.server.send("k", &email_request("ann@example.com"));

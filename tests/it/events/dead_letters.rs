@@ -61,7 +61,7 @@ fn slow_a_preview_counts_the_opt_out_of_the_recipient_who_has_the_address() {
 fn slow_a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
     let broker = RedisServer::start_default();
     let class_and_cap_config = "[classes.receipt]\ncaps = ['one']\n[classes.security]\nresend_limit = 0\n\
-        [caps.one]\nper = 'address'\nlimit = 1\nwindow = '1h'\nthen = 'suppress'\n";
+        [caps.one]\nper = 'address'\nlimit = 1\nwindow = '1h'\non_limit = 'suppress'\n";
     let fixed_config = source_config(&broker.url(), "") + ROUTE + class_and_cap_config;
     on_both_stores(&fixed_config.replace("/email", "/emial"), |server| {
         let mut events = [0, 1, 2, 3, 4].map(login_event);
@@ -158,8 +158,8 @@ fn slow_the_cli_sends_a_canary_and_the_rest_only_on_request() {
 #[test]
 fn slow_an_event_without_a_time_cannot_be_redriven_once_its_dead_letter_outlives_the_window() {
     let broker = RedisServer::start_default();
-    let short_window_config = "[classes.receipt]\nwindow = '2s'\nexpiry = '1s'\nlease = '1s'\nreceipt_window = '1s'\n\
-        keep_content = '1s'\nretry = { base = '10ms', cap = '100ms' }\n";
+    let short_window_config = "[classes.receipt]\ndedup_window = '2s'\nexpiry = '1s'\nlease = '1s'\nreceipt_window = '1s'\n\
+        content_retention = '1s'\nretry = { base = '10ms', cap = '100ms' }\n";
     let fixed_config = source_config(&broker.url(), "") + ROUTE + short_window_config;
     let server = start_node(&fixed_config.replace("/email", "/emial"));
     broker.query::<()>(&["XADD", "e", "1-1", "data", &login_event(1).to_string()]);

@@ -19,7 +19,7 @@ const RECEIPT_COUNT: usize = 4;
 const NOTICE_COUNT: usize = 3;
 /// An at-least-once class like `receipt`, so that an unknown outcome never ends a delivery unnoticed.
 const NOTICE_CLASS_CONFIG: &str =
-    "[classes.notice]\norder = \"send_then_record\"\nlease = \"1s\"\nbudget_exempt = true\n";
+    "[classes.notice]\nguarantee = \"at_least_once\"\nlease = \"1s\"\nbudget_exempt = true\n";
 const TOTAL_COUNT: usize = RECEIPT_COUNT + NOTICE_COUNT;
 
 fn email_request(order_index: usize) -> Value {

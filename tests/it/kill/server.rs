@@ -34,9 +34,9 @@ impl ServerDir {
     /// Like [`Self::new`], but with the store configured by `store_config`.
     pub(crate) fn with_store(store_config: &str, relay: SocketAddr, extra_config: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let class_config = |name: &str, order: &str| {
+        let class_config = |name: &str, guarantee: &str| {
             format!(
-                "[classes.{name}]\norder = \"{order}\"\nlease = \"1s\"\nbudget_exempt = true\n\
+                "[classes.{name}]\nguarantee = \"{guarantee}\"\nlease = \"1s\"\nbudget_exempt = true\n\
                  retry = {{ base = \"20ms\", cap = \"200ms\", max_attempts = 50 }}\n"
             )
         };
@@ -45,8 +45,8 @@ impl ServerDir {
              [channels.email]\nproviders = [\"main\"]\n\
              [providers.main]\nkind = \"smtp\"\nurl = \"smtp://{relay}\"\nfrom = \"Shop <no-reply@example.com>\"\n\
              {}{}{extra_config}",
-            class_config("receipt", "send_then_record"),
-            class_config("marketing", "record_then_send"),
+            class_config("receipt", "at_least_once"),
+            class_config("marketing", "at_most_once"),
         );
         fs::write(folder.path().join("belfry.toml"), config).unwrap();
         Self { folder }

@@ -23,7 +23,7 @@ use crate::concurrently::for_each_concurrently;
 use crate::server::{LiveServer, on_two_nodes};
 
 /// Configuration that purges records quickly. Its first key is appended to the `[engine]` section.
-const FAST_PURGE_CONFIG: &str = "purge = '100ms'\n[retention]\nrecord = '1s'\n";
+const FAST_PURGE_CONFIG: &str = "purge_interval = '100ms'\n[retention]\nrecord = '1s'\n";
 
 fn list_files(folder: &Path, suffix: &str) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -177,8 +177,8 @@ async fn files_are_rotated_by_size_and_only_our_own_are_removed_by_age() {
 fn invalid_archive_and_reconcile_settings_are_reported_with_their_keys() {
     let folder = tempfile::tempdir().unwrap();
     let config_path = folder.path().join("belfry.toml");
-    let config_text = "[archive]\ntransport = 'none'\nkeep = '1h'\nrotate_mib = 0\n\
-                [reconcile]\nevery = '0s'\ntime_zone = 'Mars'\nlogs.nobody = ['mail.log']";
+    let config_text = "[archive]\ntransport = 'none'\nretention = '1h'\nrotate_mib = 0\n\
+                [reconcile]\ninterval = '0s'\ntime_zone = 'Mars'\nlogs.nobody = ['mail.log']";
     fs::write(&config_path, config_text).unwrap();
     let error = Config::load(&ConfigSources { file: Some(config_path), env: [].into() }).map(drop).unwrap_err();
     let keys = Vec::from_iter(BTreeSet::from_iter(error.problems.iter().map(|problem| problem.key.as_str()))).join(" ");

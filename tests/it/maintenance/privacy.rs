@@ -310,7 +310,7 @@ fn export_and_erasure_need_an_admin_of_the_tenant_and_a_valid_address() {
 
 #[test]
 fn erasure_deletes_digests_and_their_items_and_cancels_pending_items() {
-    let config = "[classes.activity]\norder = 'send_then_record'\ngather = '1h'\ngather_most = 2\n\
+    let config = "[classes.activity]\nguarantee = 'at_least_once'\ndigest_window = '1h'\ndigest_max_items = 2\n\
                   [templates]\npath = '{dir}/templates'\n";
     let server = LiveServer::start_with(Runtime::new().unwrap(), None, config, |dir| {
         let template_dir = dir.path().join("templates/activity");

@@ -215,7 +215,7 @@ fn an_event_log_is_compared_with_all_tenants_records_in_the_period_only() {
 
 #[test]
 fn slow_every_intent_has_one_final_state_and_is_listed_under_it() {
-    let config = "[caps.one]\nper = 'scope'\nlimit = 1\nwindow = '1h'\nthen = 'suppress'\n[classes.receipt]\ncaps = ['one']\n\
+    let config = "[caps.one]\nper = 'scope'\nlimit = 1\nwindow = '1h'\non_limit = 'suppress'\n[classes.receipt]\ncaps = ['one']\n\
                   [classes.transactional]\nexpiry = '1s'\n";
     on_both_stores(&format!("{OUTBOX_CONFIG}{config}"), |server| {
         server.post("/v1/suppressions", "s", &json!({"channel": "email", "address": "no@example.com"}));
@@ -262,7 +262,7 @@ fn slow_two_nodes_reconcile_each_scheduled_period_once() {
     let log_path = folder.path().join("events");
     fs::write(&log_path, "").unwrap();
     on_two_nodes(
-        &format!("{OUTBOX_CONFIG}[reconcile]\nevery = '1s'\ndelay = '0s'\nlogs.o = ['{}']", log_path.display()),
+        &format!("{OUTBOX_CONFIG}[reconcile]\ninterval = '1s'\ndelay = '0s'\nlogs.o = ['{}']", log_path.display()),
         |node_a, node_b| {
             let metric_sum = |name: &str| -> u64 {
                 let metrics_text = node_a.metrics() + &node_b.metrics();
@@ -300,7 +300,7 @@ fn slow_two_nodes_reconcile_each_scheduled_period_once() {
 
 #[test]
 fn a_scheduled_run_with_an_unreadable_log_is_reported_and_its_period_stays_open() {
-    let config = format!("{OUTBOX_CONFIG}[reconcile]\nevery = '1s'\nlogs.o = ['{{dir}}/absent.log']");
+    let config = format!("{OUTBOX_CONFIG}[reconcile]\ninterval = '1s'\nlogs.o = ['{{dir}}/absent.log']");
     let server = LiveServer::start(Runtime::new().unwrap(), &config, &[]);
     wait_until("the scheduled run fails", TIMEOUT, || {
         server.metrics().contains("belfry_reconcile_runs_total{end=\"failed\"}").then_some(())

@@ -19,7 +19,7 @@ const NODE_COUNT: usize = 3;
 const INTENT_COUNT: usize = 600;
 /// Intents accepted after the extra wake-up message, to show that the nodes have polled again.
 const LATER_INTENT_COUNT: usize = 30;
-const FAST_POLL_CONFIG: &str = "[engine]\npoll = \"1ms\"\n";
+const FAST_POLL_CONFIG: &str = "[engine]\npoll_interval = \"1ms\"\n";
 const SHARD_COUNT: u16 = 4;
 /// Once a delivery has been due this long, any node claims it, regardless of shard affinity.
 const SHARD_AFFINITY_TIMEOUT: Duration = Duration::from_secs(2);

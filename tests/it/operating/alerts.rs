@@ -17,7 +17,7 @@ use super::{SIGNING_KEY, email_request};
 use crate::server::LiveServer;
 
 pub(super) const FAST_ALERTS_CONFIG: &str =
-    "[alerts]\nname = 'Shop'\nevery = '100ms'\nafter = '0s'\nunknown_age = '0s'\n";
+    "[alerts]\nname = 'Shop'\ninterval = '100ms'\nafter = '0s'\nmax_unknown_age = '0s'\n";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn webhook_target_config(stub: &HttpStub) -> String {

@@ -32,7 +32,7 @@ fn roll_out(node: &LiveServer, password: &str) {
     }
     let address = &*PROVIDER_ADDRESS;
     node.reload(&format!(
-        "{SENDERS_CONFIG}[templates]\npath = '{{dir}}/templates'\n[classes.news]\norder = 'send_then_record'\n\
+        "{SENDERS_CONFIG}[templates]\npath = '{{dir}}/templates'\n[classes.news]\nguarantee = 'at_least_once'\n\
          [providers.unused]\nkind = 'smtp'\nurl = 'smtp://user@{address}'\nfrom = 'a@example.com'\n\
          password_file = '{{dir}}/password'\n"
     ));

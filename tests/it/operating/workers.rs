@@ -34,7 +34,7 @@ fn config_with_every_worker(redis: &RedisServer, postgres: &PostgresServer) -> S
          [archive]\npath = '{{dir}}'\n[transports.t]\nurl = '{}'\n\
          [sources.s]\ntransport = 't'\nfrom = 'in'\nack_wait = '3s'\n[sinks.o]\ntransport = 't'\nto = 'out'\n\
          [routes.r]\ntype = 'joined'\nclass = 'receipt'\ntemplate = 'welcome'\nto.email = '/data/email'\n\
-         [classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 2\n",
+         [classes.activity]\nguarantee = 'at_least_once'\ndigest_window = '1h'\ndigest_max_items = 2\n",
         postgres.url(),
         redis.url()
     )

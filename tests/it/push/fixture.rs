@@ -37,7 +37,7 @@ fn base_config(apns: &ApnsSim, apns_key_file: &str, apns_timeout: &str) -> Strin
         "[channels.apns]\nproviders = [\"ios\"]\n[channels.fcm]\nproviders = [\"android\"]\n\
          [channels.web_push]\nproviders = [\"web\"]\n\
          [providers.ios]\nkind = \"apns\"\ntopic = \"{TOPIC}\"\nteam_id = \"TEAM000001\"\nkey_id = \"KEY0000001\"\n\
-         key_file = \"{{dir}}/{apns_key_file}\"\nca_file = \"{{dir}}/apns.pem\"\nurl = \"{url}\"\ntimeouts = {{ answer = \"{apns_timeout}\" }}\n\
+         key_file = \"{{dir}}/{apns_key_file}\"\nca_file = \"{{dir}}/apns.pem\"\nurl = \"{url}\"\ntimeouts = {{ response = \"{apns_timeout}\" }}\n\
          [classes.transactional.retry]\nbase = \"50ms\"\ncap = \"100ms\"\n"
     )
 }

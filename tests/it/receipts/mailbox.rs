@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 fn imap_receipts_config(mail_server: &MailServer, scheme: &str, address: &str, extra_imap_keys: &str) -> String {
     let receipts = format!(
         "[providers.main.receipts]\nkind = 'mail'\nreturn_path = 'li@example.com'\n[providers.main.receipts.imap]\n\
-         url = '{scheme}://li%40example.com@{address}'\npassword_file = '{{dir}}/imap'\nevery = '100ms'\n{extra_imap_keys}"
+         url = '{scheme}://li%40example.com@{address}'\npassword_file = '{{dir}}/imap'\npoll_interval = '100ms'\n{extra_imap_keys}"
     );
     base_config(&mail_server.url(), &receipts)
 }

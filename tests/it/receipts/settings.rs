@@ -24,7 +24,7 @@ fn invalid_settings_are_reported_by_key() {
         ("kind = 'mail'\nreturn_path = 'a-local-part-that-is-too-long@example.com'", "receipts.return_path"),
         (&with_imap("url = 'imaps://mail.example.com'"), "receipts.imap.url"),
         (&with_imap("url = 'imaps://u:hunter2@mail.example.com'"), "receipts.imap.url"),
-        (&with_imap("url = 'imaps://u@mail.example.com'\nevery = '0s'"), "receipts.imap.poll_interval"),
+        (&with_imap("url = 'imaps://u@mail.example.com'\npoll_interval = '0s'"), "receipts.imap.poll_interval"),
         (&with_idempotency("header = 'Message-ID'\nwindow = '1h'"), "idempotency.header"),
         (&with_idempotency("header = 'X-Key'\nwindow = '0s'"), "idempotency.window"),
     ] {

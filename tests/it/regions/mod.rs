@@ -13,7 +13,7 @@ const US_URL: &str = "https://us.example.com/belfry";
 
 /// Builds a `[region]` section. `rules` holds additional keys for it.
 pub fn region_config(name: &str, us_url: &str, rules: &str) -> String {
-    format!("[region]\nname = '{name}'\nhomes = {{ eu = 'https://eu.example.com', us = '{us_url}/' }}\n{rules}\n")
+    format!("[region]\nname = '{name}'\nurls = {{ eu = 'https://eu.example.com', us = '{us_url}/' }}\n{rules}\n")
 }
 
 fn start_node(config: &str) -> LiveServer {

@@ -22,7 +22,7 @@ fn start_with_http_sms(extra_config: &str) -> (LiveServer, HttpStub) {
 #[test]
 fn a_retry_uses_the_same_key_and_placeholders_in_the_text_are_not_expanded() {
     let (server, stub) = start_with_http_sms(
-        "headers = { Authorization = 'Bearer {secret}', Idempotency-Key = '{id}' }\nkey_window = '24h'\n\
+        "headers = { Authorization = 'Bearer {secret}', Idempotency-Key = '{id}' }\nidempotency_window = '24h'\n\
          body = { messages = [{ to = '{to}', From = '{from}', text = '{text}' }], flash = false }\nid_pointer = '/id'\n",
     );
     let id = server.send("k", &sms_request("code", ANN_PHONE, "\"{secret}\""));

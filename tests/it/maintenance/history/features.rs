@@ -46,7 +46,7 @@ fn a_sink_gets_the_events_of_a_record_that_moved_before_they_were_published() {
 #[test]
 fn smoke_a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     let mut app = Installation::start();
-    app.enable_history("[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 3\n");
+    app.enable_history("[classes.activity]\nguarantee = 'at_least_once'\ndigest_window = '1h'\ndigest_max_items = 3\n");
     let server = &app.server;
     app.publish_template("activity", "{% for item in items %}{{ item.data.who }};{% endfor %}");
     let item_request = |name: &str| -> Value {

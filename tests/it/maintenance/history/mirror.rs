@@ -174,7 +174,7 @@ fn running_nodes_repair_whichever_store_goes_back() {
 #[test]
 fn only_changes_are_copied_and_only_tombstones_expire() {
     let mut app = Installation::start();
-    app.enable_history("purge = '100ms'");
+    app.enable_history("purge_interval = '100ms'");
     let profile = json!({"email": "ann@example.com", "attributes": {"a": "x".repeat(200)}});
     let has_pending_person = |app: &Installation| {
         let keys: Vec<String> = app.redis.query(&["KEYS", "*:unmirrored"]);
@@ -197,7 +197,7 @@ fn only_changes_are_copied_and_only_tombstones_expire() {
     app.erase("ann");
     assert!(has_pending_person(&app));
 
-    app.enable_history("purge = '100ms'");
+    app.enable_history("purge_interval = '100ms'");
     app.wait_until_mirrored();
     let expire = "WITH t AS (UPDATE belfry_mirror_entries SET expires_at = 1 WHERE expires_at > 0 RETURNING body)
         SELECT max(length(body)) < 200 FROM t";

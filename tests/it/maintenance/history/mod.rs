@@ -257,7 +257,7 @@ fn a_moved_record_is_deleted_only_after_it_is_archived() {
     let mut app = Installation::start();
     let folder = app.server.dir.path().join("archive");
     fs::write(&folder, "a file blocks the archive's folder").unwrap();
-    app.enable_history("purge = '100ms'\n[retention]\nrecord = '1s'\n[archive]\npath = '{dir}/archive'\n");
+    app.enable_history("purge_interval = '100ms'\n[retention]\nrecord = '1s'\n[archive]\npath = '{dir}/archive'\n");
     let request = email_to("ann", "");
     let sent_record = app.send("key", &request);
     app.wait_until_all_moved();
