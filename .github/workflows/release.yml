@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the tag with Cargo.toml
@@ -26,7 +26,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian
@@ -37,7 +37,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # A previous release that has no package is built from the history.
@@ -58,7 +58,7 @@ jobs:
     runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian
@@ -66,7 +66,7 @@ jobs:
       - run: docker exec debian sh -c 'apt-get update && apt-get install -y --no-install-recommends shellcheck systemd'
       - run: docker exec debian scripts/package --out dist
       - run: docker exec debian scripts/check/package /target/release/belfry
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: packages-${{ matrix.arch }}
           path: dist
@@ -76,13 +76,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian
       - run: docker exec debian scripts/release/package-clients dist
       - run: docker exec debian sh -c 'cd dist && sha256sum belfry* >SHA256SUMS'
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: packages-clients
           path: dist
@@ -95,7 +95,7 @@ jobs:
     runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: command -v buildah || { sudo apt-get update && sudo apt-get install -y buildah; }
@@ -106,7 +106,7 @@ jobs:
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           sudo buildah push localhost/belfry docker-archive:image.tar:localhost/belfry:latest
           sudo chown "$USER" image.tar
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: image-${{ matrix.arch }}
           path: image.tar
@@ -120,7 +120,7 @@ jobs:
       packages: write
     steps:
       # Each artifact gets a folder with its name.
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
       - name: Collect the packages
         run: |
           mkdir dist

@@ -38,7 +38,7 @@ jobs:
           - stores
           - workflows
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian

@@ -1,12 +1,11 @@
 // From `belfry serve` in an empty folder to the user's own code. The tests run the commands and calls that the page shows.
 const assert = require("node:assert/strict");
-const { execFile } = require("node:child_process");
+const { execFile, execFileSync } = require("node:child_process");
 const crypto = require("node:crypto");
 const fs = require("node:fs");
 const path = require("node:path");
 const { promisify } = require("node:util");
 const { chromium } = require("playwright-core");
-const typescript = require("typescript");
 const { checkScreen } = require("./page-checks.cjs");
 const { PASSWORD, folder, gestures, said, start, until, useLocalBuild } = require("./stage.cjs");
 
@@ -56,18 +55,12 @@ function commandFor(language, code) {
   const file = `${APP}/example${typeScriptFiles.length}.mts`;
   typeScriptFiles.push(file);
   fs.writeFileSync(file, code);
-  const javaScript = typescript.transpile(code, { module: "esnext", target: "es2022" });
-  return [process.execPath, "--input-type=module", "-e", javaScript];
+  return [process.execPath, file];
 }
 
 function assertTypeScriptCompiles() {
-  const options = { strict: true, skipLibCheck: true, module: "nodenext", target: "es2022", types: ["node"] };
-  const converted = typescript.convertCompilerOptionsFromJson({ ...options, typeRoots: ["node_modules/@types"] }, APP);
-  const diagnostics = typescript.getPreEmitDiagnostics(typescript.createProgram(typeScriptFiles, converted.options));
-  assert.deepEqual(
-    diagnostics.map(({ messageText }) => typescript.flattenDiagnosticMessageText(messageText, "\n")),
-    [],
-  );
+  const options = "--noEmit --strict --skipLibCheck --module nodenext --target es2022 --types node".split(" ");
+  execFileSync(`${MODULES}/.bin/tsc`, ["--ignoreConfig", ...options, ...typeScriptFiles], { cwd: APP, stdio: "inherit" });
 }
 
 /** Runs the call that the page shows in one language, and returns what it prints. */

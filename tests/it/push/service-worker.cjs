@@ -5,9 +5,9 @@ const { createECDH, randomBytes, randomUUID } = require("node:crypto");
 const { once } = require("node:events");
 const { readFileSync } = require("node:fs");
 const { createServer } = require("node:http");
+const { stripTypeScriptTypes } = require("node:module");
 const { setTimeout: delay } = require("node:timers/promises");
 const { chromium } = require("playwright-core");
-const { transpile } = require("typescript");
 
 const [belfry, key] = process.argv.slice(-2);
 
@@ -33,7 +33,7 @@ const shop = createServer(async (request, response) => {
   }
   const name = pathname === "/belfry-sw.js" ? "service-worker" : /^\/(core\/[\w-]+)\.js$/.exec(pathname)?.[1];
   if (!name) return response.writeHead(200, { "content-type": "text/html" }).end("<!doctype html><title>Shop</title>");
-  const code = transpile(readFileSync(`clients/react/src/${name}.ts`, "utf8"), { target: "ES2022", module: "ES2022" });
+  const code = stripTypeScriptTypes(readFileSync(`clients/react/src/${name}.ts`, "utf8"));
   return response.writeHead(200, { "content-type": "text/javascript" }).end(code);
 });
 
