@@ -14,7 +14,6 @@ use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::provider::Receipt;
-use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
@@ -57,7 +56,8 @@ pub(super) struct AppComponents {
     pub(super) stores: Stores,
     pub(super) vault: Arc<Vault>,
     pub(super) inboxes: Arc<Inboxes>,
-    pub(super) format: Arc<FormatGate>,
+    /// Whether a release before 0.4 may have written to the store.
+    pub(super) may_predate_0_4: bool,
     /// The cache of active pauses, shared by all modules.
     pub(super) pauses: Arc<PauseCache>,
     pub(super) policy_manager: Arc<PolicyManager>,
@@ -84,16 +84,16 @@ impl AppComponents {
         self.stores.join_cluster(&self.node_name, self.roles.has(Role::Worker)).await;
     }
 
-    pub(super) async fn live_config(
+    pub(super) fn live_config(
         &self,
         loaded: LoadedConfig,
         provider_factory: Arc<ProviderFactory>,
         address: SocketAddr,
         monitoring: &Monitoring,
         store_warnings: Vec<ConfigWarning>,
-    ) -> Result<Arc<LiveConfig>, StoreError> {
+    ) -> Arc<LiveConfig> {
         monitoring.alerts.plan.send_replace(loaded.alert_plan.clone());
-        Ok(Arc::new(LiveConfig {
+        Arc::new(LiveConfig {
             current: watch::Sender::new(Arc::new(loaded)),
             update_lock: Default::default(),
             address,
@@ -108,12 +108,12 @@ impl AppComponents {
             api_rate_limit: self.api_rate_limit.clone(),
             queue_signals: self.queue_signals.clone(),
             alerts: monitoring.alerts.clone(),
-            is_new_store: !self.format.may_predate_0_4().await?,
+            is_new_store: !self.may_predate_0_4,
             store_warnings,
             outbox_uses: Default::default(),
             admin: OnceLock::new(),
             engine: OnceLock::new(),
-        }))
+        })
     }
 
     pub(super) async fn build_api_deps(
@@ -177,7 +177,7 @@ impl AppComponents {
 
     fn services(&self, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Services> {
         let options = ServiceOptions {
-            format: self.format.clone(),
+            may_predate_0_4: self.may_predate_0_4,
             loss_gate: self.stores.loss_gate.clone(),
             stored_templates: Some(self.stored_templates.clone()),
             inboxes: Some(self.inboxes.clone()),
@@ -340,7 +340,6 @@ impl AppComponents {
     ) -> Result<Engine, StoreError> {
         let secret = Secret::new(&self.stores.installation.get_or_init_secret(generate_secret()).await?);
         let deps = belfry_engine::EngineDeps {
-            format: self.format.clone(),
             deliveries: self.stores.deliveries.clone(),
             vault: Some(self.vault.clone()),
             loss_gate: self.stores.loss_gate.clone(),

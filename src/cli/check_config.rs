@@ -3,14 +3,12 @@
 
 use belfry_cli::exit::Exit;
 use belfry_cli::terminal::{Colour, Format, format_table, print, print_json};
-use belfry_core::store_format::RAISE_NOTICE;
 use serde_json::json;
 
 use super::ServerContext;
 use crate::app;
 use crate::config::{
-    ClassRoute, Config, ConfigErrors, ConfigProblem, ConfigWarning, EffectiveSetting, Origin, StoreKind, legacy_key,
-    legacy_value,
+    ClassRoute, Config, ConfigErrors, ConfigProblem, ConfigWarning, EffectiveSetting, Origin, legacy_key, legacy_value,
 };
 
 pub fn run(context: &ServerContext) -> anyhow::Result<Exit> {
@@ -31,9 +29,6 @@ pub fn run(context: &ServerContext) -> anyhow::Result<Exit> {
             for name in &config.unknown_env_vars {
                 print(&format!("note: {name} is ignored; use BELFRY__SECTION__KEY to override a key\n"))?;
             }
-            if let Some(notice) = upgrade_notice(&config) {
-                print(&format!("upgrade: {notice}\n"))?;
-            }
         }
         (Ok((config, warnings)), Format::Json) => print_json(&settings_json(&config, &warnings))?,
         (Err(errors), Format::Table) => return Err(errors.into()),
@@ -43,12 +38,6 @@ pub fn run(context: &ServerContext) -> anyhow::Result<Exit> {
         }
     }
     Ok(Exit::Ok)
-}
-
-/// This command does not open the store, so the notice is for any store that may exist.
-fn upgrade_notice(config: &Config) -> Option<String> {
-    let may_have_store = config.store.kind == StoreKind::Redis || config.store.sqlite.path.exists();
-    may_have_store.then(|| format!("`belfry doctor` shows whether this applies to your store. {RAISE_NOTICE}"))
 }
 
 fn format_settings(context: &ServerContext, settings: &[EffectiveSetting]) -> String {
@@ -89,7 +78,6 @@ fn settings_json(config: &Config, warnings: &[ConfigWarning]) -> serde_json::Val
         "routes": config.class_routes(),
         "notes": warnings.iter().map(warning_json).collect::<Vec<_>>(),
         "unread_variables": config.unknown_env_vars,
-        "upgrade": upgrade_notice(config),
     })
 }
 

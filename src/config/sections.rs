@@ -73,8 +73,6 @@ pub enum StoreKind {
 #[serde(deny_unknown_fields)]
 pub struct StoreConfig {
     pub kind: StoreKind,
-    /// Whether this node never raises the store's format.
-    pub keep_rollback: bool,
     pub sqlite: SqliteConfig,
     pub redis: RedisConfig,
 }

@@ -118,14 +118,13 @@ impl StoredRecipients {
     }
 
     /// Returns a set with only this recipient, without the addresses that they got after `at`, and
-    /// whether they have any such. Without `knows_device_ages`, all devices stay.
+    /// whether they have any such.
     #[must_use]
-    pub fn as_of(&self, id: &str, at: UnixMs, knows_device_ages: bool) -> (Self, bool) {
+    pub fn as_of(&self, id: &str, at: UnixMs) -> (Self, bool) {
         let (mut has_later_address, mut was_known) = (false, false);
         let earlier = self.with_change(id, |recipient, _| {
             was_known = recipient.was_known_at(at);
-            has_later_address = recipient.remove_addresses_added_after(at)
-                | (knows_device_ages && recipient.remove_devices_added_after(at));
+            has_later_address = recipient.remove_addresses_added_after(at) | recipient.remove_devices_added_after(at);
         });
         (Self { destinations_as_of: Some(AsOf { at, was_known }), ..earlier }, has_later_address)
     }

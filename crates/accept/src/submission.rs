@@ -85,9 +85,8 @@ impl<'a> ValidationContext<'a> {
         Self { content_check: self.request_context.templates.content_check(name, self.content_check), ..self }
     }
 
-    async fn render_rules(&self) -> RenderRules {
-        let is_current = !self.keeps_previous_rules && self.platform.permits_current_render_rules().await;
-        if is_current { RenderRules::CURRENT } else { RenderRules::PREVIOUS }
+    const fn render_rules(&self) -> RenderRules {
+        if self.keeps_previous_rules { RenderRules::PREVIOUS } else { RenderRules::CURRENT }
     }
 
     fn is_digest_class(&self, class: &Class) -> bool {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::audited_recipients::Concealment;
 use crate::latest_calls::LatestCalls;
 use crate::logs::{LogKind, LogLine};
-use crate::rollout::{ConfigFingerprint, NodeConfiguration, OLDER_NODE_GRACE_PERIOD, OlderNodes, SILENT_AFTER};
+use crate::rollout::{ConfigFingerprint, NodeConfiguration, SILENT_AFTER};
 use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -121,7 +121,6 @@ impl Document for ReloadNonce {
 #[derive(Default)]
 pub(super) struct HeartbeatState {
     pub heartbeat: Option<Heartbeat>,
-    pub older_nodes: OlderNodes,
     configuration: Option<NodeConfiguration>,
     warnings: Vec<NodeWarning>,
     counters: Counters,
@@ -143,13 +142,6 @@ pub(crate) async fn heartbeat_keys(vault: &Vault) -> Result<Vec<Key>> {
             return Ok(keys);
         }
     }
-}
-
-/// Returns the newest format that every recently running node supports, for a process that is not a node itself.
-pub async fn oldest_node_format(vault: &Vault, now: UnixMs) -> Result<StoreFormat> {
-    let heartbeats = vault.get_all::<Heartbeat>(heartbeat_keys(vault).await?).await?;
-    let recent = heartbeats.iter().flatten().filter(|heartbeat| now.since(heartbeat.at) < OLDER_NODE_GRACE_PERIOD);
-    Ok(recent.map(Heartbeat::supported_format).min().unwrap_or(StoreFormat::CURRENT))
 }
 
 /// Returns the name and version of a running node that cannot read `format`, if there is one.
@@ -258,7 +250,6 @@ impl Admin {
             self.reload_requested.notify_one();
         }
         self.store_heartbeat().await?;
-        lock(&self.heartbeat_state).older_nodes.record_own_heartbeat(self.deps.clock.now());
         self.add_counters(&heartbeat.counters).await?;
         let pending_lines = lock(&self.heartbeat_state).pending_lines.clone();
         for line in pending_lines {
@@ -331,7 +322,7 @@ impl Admin {
         }
     }
 
-    /// Returns the nodes' heartbeats, deleting those that have expired, and notes whether an older release is running.
+    /// Returns the nodes' heartbeats, and deletes those that have expired.
     pub(super) async fn load_heartbeats(&self) -> Result<Vec<Heartbeat>> {
         let vault = &self.deps.vault;
         let keys = heartbeat_keys(vault).await?;
@@ -346,15 +337,12 @@ impl Admin {
             }
         }
         let now = self.deps.clock.now();
-        for heartbeat in &heartbeats {
-            lock(&self.heartbeat_state).older_nodes.record_heartbeat(heartbeat.supported_format(), heartbeat.at, now);
-        }
-        for expired in Vec::from_iter(heartbeats.extract_if(.., |heartbeat| now.since(heartbeat.at) > NODE_TTL)) {
-            // After a long outage, the other nodes must find an older node's heartbeat too.
-            let format = expired.supported_format();
-            if format == StoreFormat::CURRENT || lock(&self.heartbeat_state).older_nodes.oldest_format(now) > format {
-                vault.remove(heartbeat_key(&expired.node)).await?;
-            }
+        // A node of an older format has stopped, because this node runs.
+        let has_ended = |heartbeat: &mut Heartbeat| {
+            now.since(heartbeat.at) > NODE_TTL || heartbeat.supported_format() < StoreFormat::CURRENT
+        };
+        for ended in Vec::from_iter(heartbeats.extract_if(.., has_ended)) {
+            vault.remove(heartbeat_key(&ended.node)).await?;
         }
         Ok(heartbeats)
     }

@@ -8,7 +8,7 @@ use crate::loss_gate::LossGate;
 use crate::observe::TelemetrySink;
 use crate::policy::PolicySource;
 use crate::ports::clock::{Clock, Rng};
-use crate::store_format::FormatGate;
+use crate::ports::rollout::RolloutHandle;
 
 /// Holds no service, so that no feature can reach another through it.
 pub struct Platform {
@@ -18,18 +18,8 @@ pub struct Platform {
     pub telemetry: Arc<dyn TelemetrySink>,
     pub policy: PolicySource,
     pub secret: Secret,
-    pub format: Arc<FormatGate>,
+    pub rollout: Arc<RolloutHandle>,
+    /// Whether a release before 0.4 may have written to the store.
+    pub may_predate_0_4: bool,
     pub loss_gate: Arc<LossGate>,
-}
-
-impl Platform {
-    /// See [`FormatGate::permits`].
-    pub async fn format_permits(&self, feature: &'static str) -> bool {
-        self.format.permits(feature, &*self.clock).await
-    }
-
-    /// Whether what is accepted now may be rendered by this release's rules, which the previous one does not know.
-    pub async fn permits_current_render_rules(&self) -> bool {
-        self.format_permits("printing exponents as decimals, and refusing an undefined zone").await
-    }
 }

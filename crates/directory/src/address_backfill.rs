@@ -41,7 +41,7 @@ fn mark_key(owner: &Owner) -> Key {
 impl Directory {
     pub async fn are_addresses_indexed(&self, owner: &Owner) -> Result<bool> {
         Ok(!self.platform.vault.read_sealed(mark_key(owner), DocumentPart::Stamp).await?.is_empty()
-            || !self.platform.format.may_predate_0_4().await?)
+            || !self.platform.may_predate_0_4)
     }
 
     /// Indexes every owner that needs it.
@@ -57,7 +57,7 @@ impl Directory {
     }
 
     async fn index_owners(&self, api_keys: &dyn ApiKeyStore, context: &WorkerContext) -> Result<()> {
-        if !self.platform.format.may_predate_0_4().await? {
+        if !self.platform.may_predate_0_4 {
             return Ok(());
         }
         let key_owners = api_keys.list_owners().await?;

@@ -64,8 +64,6 @@ pub struct AddressChange {
     pub address_mask: String,
     pub content_hash: String,
     pub lane: Lane,
-    /// Whether the store's format has [`FormerAddress`].
-    pub keeps_former_address: bool,
 }
 
 impl Delivery {
@@ -116,7 +114,7 @@ impl Delivery {
     pub fn apply_address_change(&mut self, change: AddressChange) {
         let until_send = self.send - 1;
         let has_had_send = until_send > self.former_addresses.last().map_or(0, |former| former.until_send);
-        if change.keeps_former_address && has_had_send && change.address_hash != self.address_hash {
+        if has_had_send && change.address_hash != self.address_hash {
             let (hash, mask) = (self.address_hash.clone(), self.address_mask.clone());
             self.former_addresses.push(FormerAddress { hash, mask, until_send });
         }

@@ -107,7 +107,7 @@ pub struct Notification {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider_test: Option<bool>,
     /// Whether its emails carry a sealed origin for late receipts. Fixed at accept, so that a retry has the same
-    /// headers. Needs store format 0.8.
+    /// headers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub marks_origin: bool,
 }

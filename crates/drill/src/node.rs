@@ -17,7 +17,6 @@ use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy, Route};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::callback::CallbackReport;
 use belfry_core::ports::clock::Rng;
-use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_domain::class::RetryPolicy;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
@@ -106,7 +105,6 @@ impl DrillNode {
             policy: Arc::new(move || current_policy.clone()),
         };
         let engine_deps = EngineDeps {
-            format: FormatGate::current(),
             endpoints: None,
             loss_gate: Arc::default(),
             vault: None,

@@ -75,7 +75,6 @@ use belfry_core::ports::provider::Receipt;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::renderer::MessageRenderer;
 use belfry_core::ports::suppressions::SuppressionStore;
-use belfry_core::store_format::FormatGate;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_core::worker::{Findings, Supervisor, WorkerContext};
 use belfry_domain::ending::OutboxUse;
@@ -107,7 +106,6 @@ pub struct EngineDeps {
     pub pauses: Arc<PauseCache>,
     /// Tells whether other nodes archive records. `None` if none can, as in a drill.
     pub vault: Option<Arc<Vault>>,
-    pub format: Arc<FormatGate>,
     pub loss_gate: Arc<LossGate>,
     pub wake_queue: Arc<WakeQueue>,
     /// Creates the token that a device presents to report a delivery as seen.

@@ -130,8 +130,6 @@ async fn follow(
     if change.address_hash == delivery.address_hash && !lacks_address(delivery) {
         return Ok(None);
     }
-    change.keeps_former_address = delivery.send > 1
-        && engine.deps.format.permits("finding a message by its former address", &*engine.deps.clock).await;
     let address = change.new_address.address.as_deref().unwrap_or_default();
     if !policy.may_send(delivery.channel, &notification.environment, address) {
         change.lane = Lane::new(OUTBOX_PROVIDER, delivery.lane.priority);

@@ -241,7 +241,6 @@ impl MessageRenderer for Templates {
             address_mask: mask,
             content_hash: delivery.content_hash.clone(),
             lane: delivery.lane.clone(),
-            keeps_former_address: false,
         })
     }
 

@@ -24,7 +24,6 @@ use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::schedules::ScheduleStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::workflows::RunEraser;
-use belfry_core::store_format::FormatGate;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_directory::{Directory, DirectoryDeps};
 use belfry_domain::engagement::Engagement;
@@ -69,17 +68,12 @@ pub struct ServiceDeps {
 }
 
 /// What a server has, but a drill or a dry run may lack.
+#[derive(Default)]
 pub struct ServiceOptions {
-    pub format: Arc<FormatGate>,
+    pub may_predate_0_4: bool,
     pub loss_gate: Arc<LossGate>,
     pub stored_templates: Option<Arc<StoredTemplates>>,
     pub inboxes: Option<Arc<Inboxes>>,
-}
-
-impl Default for ServiceOptions {
-    fn default() -> Self {
-        Self { format: FormatGate::current(), loss_gate: Arc::default(), stored_templates: None, inboxes: None }
-    }
 }
 
 /// The state that a node's features share.
@@ -98,9 +92,19 @@ pub struct Services {
 }
 
 impl ServiceDeps {
-    fn platform(&self, secret: &[u8; 32], format: Arc<FormatGate>, loss_gate: Arc<LossGate>) -> Arc<Platform> {
+    fn platform(&self, secret: &[u8; 32], may_predate_0_4: bool, loss_gate: Arc<LossGate>) -> Arc<Platform> {
         let Self { vault, clock, rng, telemetry, policy, .. } = self.clone();
-        Arc::new(Platform { vault, clock, rng, telemetry, policy, secret: Secret::new(secret), format, loss_gate })
+        Arc::new(Platform {
+            vault,
+            clock,
+            rng,
+            telemetry,
+            policy,
+            secret: Secret::new(secret),
+            rollout: Arc::default(),
+            may_predate_0_4,
+            loss_gate,
+        })
     }
 
     fn directory(&self, platform: Arc<Platform>, engagement_queue: Arc<EngagementQueue>) -> Arc<Directory> {
@@ -118,8 +122,8 @@ impl Services {
 
     #[must_use]
     pub fn with_options(deps: ServiceDeps, secret: &[u8; 32], options: ServiceOptions) -> Self {
-        let ServiceOptions { format, loss_gate, stored_templates, inboxes } = options;
-        let platform = deps.platform(secret, format, loss_gate);
+        let ServiceOptions { may_predate_0_4, loss_gate, stored_templates, inboxes } = options;
+        let platform = deps.platform(secret, may_predate_0_4, loss_gate);
         let engagement_queue = Arc::new(EngagementQueue::new(deps.telemetry.clone()));
         let directory = deps.directory(platform.clone(), engagement_queue.clone());
         let loader = Arc::new(ReferenceLoader {

@@ -92,7 +92,6 @@ pub fn device(id: &str, token_name: &str) -> NewDevice {
         activity: None,
         push_type: None,
         is_self_registered: false,
-        keeps_added_at: false,
         token: device_token(token_name),
     }
 }

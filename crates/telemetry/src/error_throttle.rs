@@ -53,7 +53,7 @@ impl ErrorLogThrottle {
                 state.capped_retry_delays.should_log(provider.clone(), self.clock.monotonic())
             }
             TelemetryEvent::LimitReached { effect } => state.reached_limits.should_log(*effect, self.clock.monotonic()),
-            TelemetryEvent::TrackingSkipped { cause } | TelemetryEvent::FormatBlocked { feature: cause, .. } => {
+            TelemetryEvent::TrackingSkipped { cause } => {
                 state.skipped_writes.should_log(*cause, self.clock.monotonic())
             }
             _ => true,

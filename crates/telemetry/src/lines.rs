@@ -70,9 +70,6 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::FormatRaised(format) => {
             warn!(target: ENGINE_TARGET, fact = "store_format_raised", format = format.name(), "releases that lack the store's new format can no longer open it")
         }
-        TelemetryEvent::FormatBlocked { feature, blocker } => {
-            warn!(target: ENGINE_TARGET, fact = "store_format_blocked", feature, cause = blocker.message(), "a feature waits for a newer store format")
-        }
         TelemetryEvent::LimitReached { effect } => {
             warn!(target: ENGINE_TARGET, fact = "limit_reached", effect, "an internal limit was reached")
         }

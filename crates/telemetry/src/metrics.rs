@@ -155,7 +155,6 @@ impl Metrics {
             | TelemetryEvent::ConnectionFailed { .. }
             | TelemetryEvent::TrackingSkipped { .. }
             | TelemetryEvent::FormatRaised(_)
-            | TelemetryEvent::FormatBlocked { .. }
             | TelemetryEvent::AwaitingUpgrade { .. } => {}
             TelemetryEvent::SandboxJobFailed { job, reason, .. } => {
                 families.sandbox_failures.get_or_create(&[("kind", (*job).into()), ("reason", (*reason).into())]).inc();

@@ -104,7 +104,7 @@ pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
             let message = format!("{} is locked by the running server, as expected", sqlite_path(&config));
             checks.push(CheckResult::new("store", CheckVerdict::Good, message));
             let markers = belfry_store_sqlite::read_markers(&config.store.sqlite.path);
-            checks.extend(markers.iter().flat_map(store::older_format_notes));
+            checks.extend(markers.as_ref().and_then(store::older_format_note));
         }
         open_result => {
             checks.push(server::check_listen_address_without_server(&config).await);

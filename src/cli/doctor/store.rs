@@ -1,7 +1,7 @@
 //! Checks the store's health, or reports why the store could not be opened.
 
 use belfry_core::ports::markers::Markers;
-use belfry_core::store_format::{PREVIOUS_FORMAT_NOTICE, RAISE_NOTICE, StoreFormat};
+use belfry_core::store_format::StoreFormat;
 
 use super::host::check_creatable;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
@@ -73,7 +73,7 @@ pub(super) async fn check_store(
 async fn check_format(config: &Config, stores: &Stores) -> Vec<CheckResult> {
     let Ok(markers) = stores.installation.get_markers().await else { return Vec::new() };
     let format = StoreFormat::from_markers(&markers);
-    let mut checks = older_format_notes(&markers);
+    let mut checks = Vec::from_iter(older_format_note(&markers));
     if let Ok(Some(node)) = stores.find_older_node(config, format).await {
         let message = format!("{node} is running, but cannot read the store's format {}: stop it", format.name());
         checks.push(CheckResult::new("nodes", CheckVerdict::Finding, message));
@@ -81,18 +81,15 @@ async fn check_format(config: &Config, stores: &Stores) -> Vec<CheckResult> {
     checks
 }
 
-pub(super) fn older_format_notes(markers: &Markers) -> Vec<CheckResult> {
+pub(super) fn older_format_note(markers: &Markers) -> Option<CheckResult> {
     let format = StoreFormat::from_markers(markers);
-    if format >= StoreFormat::OLDEST_WRITTEN {
-        let note = CheckResult::new("store format", CheckVerdict::Note, format!("the store {PREVIOUS_FORMAT_NOTICE}"));
-        return Vec::from_iter((format < StoreFormat::CURRENT).then_some(note));
-    }
-    let notice = format!("the store has an older format, {}. {RAISE_NOTICE}", format.name());
-    vec![
-        CheckResult::new("store format", CheckVerdict::Note, notice),
-        // Released scripts look for this name.
-        CheckResult::new("engagement", CheckVerdict::Note, format!("the store has format {}", format.name())),
-    ]
+    let message = format!(
+        "the store has an older format, {}. `belfry serve` raises it to {}, which earlier releases cannot open. Back up \
+         first; see docs/upgrades.md",
+        format.name(),
+        StoreFormat::CURRENT.name()
+    );
+    (format < StoreFormat::CURRENT).then(|| CheckResult::new("store format", CheckVerdict::Note, message))
 }
 
 fn redis_limitation_note(limitation: String) -> CheckResult {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use belfry_admin::logs::{LogKind, LogLine};
 use belfry_api::api_keys::roll::REVOKED_MESSAGE;
-use belfry_api::api_keys::{ApiKeyList, CreatedKey, KeyView, format_blocked_message};
+use belfry_api::api_keys::{ApiKeyList, CreatedKey, KeyView};
 use belfry_api::key_format::{INVALID_SAME_AS_MESSAGE, KEY_EXISTS_MESSAGE, NewKey, RANDOM_BYTES, extract_random_bytes};
 use belfry_cli::exit::{CommandError, Exit};
 use belfry_core::ports::StoreError;
@@ -40,9 +40,6 @@ pub(super) async fn run(
             let settings = with_stored_settings(config, stores).await.map_err(map_store_error)?;
             let new_key = args.to_new_key(&settings)?;
             check(&new_key, |class| settings.classes.contains_key(class))?;
-            if new_key.needs_current_format() {
-                keys.raise_format().await?;
-            }
             let created = keys.create(new_key, None, args.same_as.as_deref()).await?;
             print_created_key(context, &created, Some(config))
         }
@@ -72,11 +69,6 @@ impl StoredKeys<'_> {
     async fn find(&self, id: &str) -> Result<ApiKey> {
         let key = self.stores.api_keys.find_key_by_id(validate_key_id(id)?).await.map_err(map_store_error)?;
         key.ok_or_else(|| CommandError::new(Exit::Failed, "API key not found"))
-    }
-
-    async fn raise_format(&self) -> Result<()> {
-        let result = self.stores.upgrade_format(self.config).await.map_err(map_store_error)?;
-        result.map_err(|blocker| CommandError::new(Exit::Failed, format_blocked_message(blocker)))
     }
 
     async fn create(&self, new_key: NewKey, rolled: Option<&ApiKey>, import_path: Option<&Path>) -> Result<CreatedKey> {
@@ -129,7 +121,6 @@ impl StoredKeys<'_> {
         }
         let new_key = NewKey::successor_of(&old_key, args.expires, SystemClock.now());
         check(&new_key, |_| true)?;
-        self.raise_format().await?;
         let created = self.create(new_key, Some(&old_key), args.same_as.as_deref()).await?;
         self.stores.api_keys.retire(&args.id, SystemClock.now().plus(args.overlap)).await.map_err(map_store_error)?;
         Ok(created)

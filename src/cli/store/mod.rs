@@ -3,7 +3,6 @@
 mod backup;
 mod copy;
 pub(super) mod key_usage;
-mod upgrade;
 
 use belfry_admin::reencryption::Options;
 use belfry_cli::client::ServerArgs;
@@ -39,10 +38,6 @@ pub enum StoreCommand {
     ///
     /// Stop the server first. Its next start holds the messages that are due and, without history, pauses all sending.
     Restore(backup::FileArgs),
-    /// Give the store the newest format, which ends rollback to releases that lack it
-    ///
-    /// Nodes can keep running. It is refused while an older node runs or store.keep_rollback is set.
-    Upgrade(ServerArgs),
 }
 
 #[derive(Args)]
@@ -66,7 +61,6 @@ pub async fn run(context: &ServerContext, command: &StoreCommand) -> anyhow::Res
         StoreCommand::Restore(args) => backup::restore(context, args),
         StoreCommand::Copy(args) => copy::run(context, args).await,
         StoreCommand::Reencrypt(args) => run_reencrypt(context, args).await,
-        StoreCommand::Upgrade(server) => upgrade::run(context, server).await,
     }
 }
 

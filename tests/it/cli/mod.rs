@@ -24,7 +24,6 @@ mod serve;
 pub mod server_process;
 mod sqlite_backup;
 pub mod startup;
-mod store_upgrade;
 mod store_warnings;
 mod stored_templates;
 mod support_commands;

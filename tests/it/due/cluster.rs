@@ -17,7 +17,6 @@ use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy, Route};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_core::ports::renderer::{MessageRenderError, MessageRenderer, RenderedMessage};
-use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::notification::TemplateRef;
@@ -239,7 +238,6 @@ fn start_node(
     };
     let services = Arc::new(Services::new(service_deps, &[7; 32]));
     let engine_deps = belfry_engine::EngineDeps {
-        format: FormatGate::current(),
         deliveries: store.clone(),
         loss_gate: Arc::default(),
         vault: None,

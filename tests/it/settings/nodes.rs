@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::installation::InstallationStore as _;
-use belfry_core::ports::markers::Marker;
-use belfry_core::store_format::{FormatGate, StoreFormat};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::system::SystemClock;
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::size::sized;
@@ -64,8 +62,8 @@ fn slow_concurrent_changes_on_two_nodes_are_all_kept() {
 #[tokio::test]
 async fn a_store_stays_new_when_its_second_node_starts_during_the_first_ones_start() {
     let store = SqliteStore::in_memory(Arc::new(SystemClock));
-    StoreFormat::CURRENT.initialize(&*store).await.unwrap();
-    store.set_marker(Marker::InboxRecords, None).await.unwrap();
-    StoreFormat::CURRENT.initialize(&*store).await.unwrap();
-    assert!(!FormatGate::new(store, false, Arc::new(NoopTelemetry)).may_predate_0_4().await.unwrap());
+    for _ in 0..2 {
+        StoreFormat::initialize(&*store).await.unwrap();
+        assert!(!StoreFormat::V0_4.may_have_older_data(&store.get_markers().await.unwrap()));
+    }
 }

@@ -160,7 +160,7 @@ fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
     // Another node must take over the claims of one that is suspended.
     let node_count = if matches!(event, Event::Suspension { .. }) { 2 } else { 1 };
     let run = SimRun::new(backlog_plan(seed, bug, node_count));
-    expect_ready(StoreFormat::CURRENT.initialize(&*run.store));
+    expect_ready(StoreFormat::initialize(&*run.store));
     let delay = BACKLOG_DUE_AFTER + Duration::from_millis(40 + SplitMix64(seed).below(150));
     let sim = &run.world.sim;
     let event_at = sim.now() + delay;

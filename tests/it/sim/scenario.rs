@@ -12,7 +12,6 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
 use belfry_core::ports::schedules::Schedule;
-use belfry_core::store_format::FormatGate;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::StopRequest;
@@ -267,7 +266,6 @@ impl SimRun {
         let policy = self.policy(node, &receipt_tx);
         let loss_gate = Arc::new(LossGate::new(self.world.observations().server_generation.clone()));
         let mut deps = EngineDeps {
-            format: FormatGate::current(),
             deliveries: self.start_history(faulty_store.clone()),
             loss_gate,
             vault: None,

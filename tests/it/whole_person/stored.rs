@@ -80,22 +80,3 @@ fn everything_outlasts_a_key_rotation_and_a_store_copy() {
     go(&copy, AGENT);
     expect_notes(&copy, &triggers, &["+46701740601 Gus Gus", "+46701740602 Gwen Gwen"]);
 }
-
-#[test]
-fn with_keep_rollback_the_choices_hold_and_no_field_of_the_new_format_is_written() {
-    for keeps_rollback in [true, false] {
-        let store = format!("store.sqlite.path = '{{dir}}/belfry.db'\nstore.keep_rollback = {keeps_rollback}\n");
-        let mut server = LiveServer::start_with_store(Runtime::new().unwrap(), &store, LINKS);
-        store_everything(&server);
-        assert_choices_hold(&server);
-        // A second unsubscribe, because Al's opt-in has replaced the first.
-        let sent = server.get("/v1/outbox?to=home@example.com").to_string();
-        let link = sent[sent.find("/u/").unwrap()..].split(['>', '"', '\\']).next().unwrap();
-        server.post_callback(link, ("accept", "*/*"), "List-Unsubscribe=One-Click".into());
-        server.stop();
-        let file = fs::read(server.dir.path().join("belfry.db")).unwrap();
-        for name in ["format_0.8", "\"former_addresses\"", "\"added_at\"", "\"people\":["] {
-            assert_eq!(String::from_utf8_lossy(&file).contains(name), !keeps_rollback, "{name}");
-        }
-    }
-}

@@ -188,7 +188,7 @@ impl Intake for IntakeService {
     }
 
     async fn apply_suppressions(&self, batch: &mut [PlannedNotification]) -> Vec<Vec<TelemetryEvent>> {
-        self.plan_email_headers(batch).await;
+        self.plan_email_headers(batch);
         self.check_consent(batch).await.events_by_item
     }
 

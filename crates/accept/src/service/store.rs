@@ -100,7 +100,7 @@ impl IntakeService {
         if !due_entries.is_empty() {
             Box::pin(usage.record(&caller.owner(), &due_entries)).await;
         }
-        self.plan_email_headers(&mut batch).await;
+        self.plan_email_headers(&mut batch);
         let consent = self.check_consent(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;
         let mut summaries: Vec<IntentSummary> = batch
@@ -143,13 +143,10 @@ impl IntakeService {
         Ok(entries.collect())
     }
 
-    /// Gives emails the headers of this release, if the store's format allows it: the date at which they are due, and
-    /// their origin if a provider may send receipts for them.
-    pub(super) async fn plan_email_headers(&self, batch: &mut [PlannedNotification]) {
+    /// Gives emails the date at which they are due, and their origin if a provider may send receipts for them.
+    pub(super) fn plan_email_headers(&self, batch: &mut [PlannedNotification]) {
         let is_email = |delivery: &Delivery| delivery.channel == ChannelKind::Email;
-        if !batch.iter().flat_map(|planned| &planned.deliveries).any(is_email)
-            || !self.platform.format_permits("the date and the origin of an email").await
-        {
+        if !batch.iter().flat_map(|planned| &planned.deliveries).any(is_email) {
             return;
         }
         let policy = (self.platform.policy)();

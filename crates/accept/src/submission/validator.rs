@@ -132,7 +132,7 @@ async fn validate_once<'a>(
     let is_too_old = validator.check_too_old(class);
     if let (Some(class), Some(mut source), true) = (class, source, validator.problems.is_empty()) {
         if source.template_ref().is_some() {
-            source.set_template_rules(context.render_rules().await);
+            source.set_template_rules(context.render_rules());
         }
         let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
         context.add_links(class, category.as_deref(), &mut inputs, &slots);

@@ -130,10 +130,6 @@ problem_set! {
     RestoreHoldProblems = COMMON_CODES, BODY_CODES, [Code::RestoreHoldConflict]
 }
 problem_set! {
-    /// Problems of raising the store's format.
-    UpgradeProblems = COMMON_CODES, [Code::InvalidState]
-}
-problem_set! {
     /// Problems of creating or rolling an API key.
     KeyProblems = COMMON_CODES, BODY_CODES, [Code::NotFound, Code::InvalidState]
 }

@@ -19,7 +19,6 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::{ApiKey, KeyLimits, KeyPermission, MAX_KEY_PAGE_SIZE};
 use belfry_core::store_deadline;
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_domain::UnixMs;
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::instant::rfc3339;
@@ -33,7 +32,7 @@ use utoipa::ToSchema;
 use crate::annotations::{KeyProblems, ListProblems, ReadProblems};
 use crate::key_audit::CreatedId;
 use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
-use crate::problem::{Code, Problem};
+use crate::problem::Problem;
 use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
@@ -283,9 +282,6 @@ pub async fn create(
     if !attempt.is_repeat() {
         check_new_key(&api, &new_key)?;
     }
-    if new_key.needs_current_format() {
-        raise_format(&api).await?;
-    }
     let random_bytes = choose_random_bytes(&api, &attempt, &auth.key, credential, same_as, &new_key).await?;
     let (secret, key) = new_key.generate(random_bytes, api.deps.clock.now());
     store_key(&api, secret, key).await
@@ -299,16 +295,6 @@ fn check_new_key(api: &Api, new_key: &NewKey) -> Result<(), Problem> {
     let policy = (api.deps.policy)();
     let problems = new_key.problems(|class| policy.classes.contains_key(class), api.deps.clock.now());
     if problems.is_empty() { Ok(()) } else { Err(Problem::invalid(problems)) }
-}
-
-#[must_use]
-pub fn format_blocked_message(blocker: FormatBlocker) -> String {
-    format!("A key that is restricted, expires or is rolled needs store format 0.8, but {}.", blocker.message())
-}
-
-async fn raise_format(api: &Api) -> Result<(), Problem> {
-    let result = api.call_store("markers", api.platform.format.raise(StoreFormat::CURRENT)).await?;
-    result.map_err(|blocker| Problem::new(Code::InvalidState, format_blocked_message(blocker)))
 }
 
 async fn choose_random_bytes(

@@ -10,8 +10,7 @@ use belfry_domain::UnixMs;
 use belfry_request::object::request;
 
 use super::{
-    CreatedKey, KeyId, check_new_key, choose_random_bytes, credential_of, find_managed_key, raise_format, secret_key,
-    store_key,
+    CreatedKey, KeyId, check_new_key, choose_random_bytes, credential_of, find_managed_key, secret_key, store_key,
 };
 use crate::annotations::KeyProblems;
 use crate::key_format::NewKey;
@@ -80,7 +79,6 @@ pub(crate) async fn roll(
         // A class that the key names may have been removed since.
         check_new_key(&api, &NewKey { only: None, ..new_key.clone() })?;
     }
-    raise_format(&api).await?;
     let random_bytes = choose_random_bytes(&api, &attempt, &auth.key, credential, same_as, &new_key).await?;
     let (secret, key) = new_key.generate(random_bytes, api.deps.clock.now());
     // The new key comes first, so that an interruption leaves a key that works.

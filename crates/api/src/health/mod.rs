@@ -185,7 +185,7 @@ async fn workers_check(api: &SharedApi) -> Option<Check> {
 
 /// Reports that the nodes' configurations differ. That is normal during a rollout, so the node stays ready.
 async fn configuration_check(api: &SharedApi) -> Option<Check> {
-    let sections = api.platform.format.rollout().status().await.ok()?.differing_sections;
+    let sections = api.platform.rollout.status().await.ok()?.differing_sections;
     let detail = format!("the nodes' configurations differ in: {}", sections.join(", ")).into();
     (!sections.is_empty()).then(|| Check { name: "configuration".into(), ok: false, detail, took_ms: 0 })
 }

@@ -320,7 +320,6 @@ operations! {
 
     // Store
     store::reencrypt => Local, repeat(NoEffect);
-    store::upgrade::upgrade => Local, repeat(Irreversible);
 
     // Health and metrics
     health::livez => Local, on_every_node();

@@ -1,7 +1,4 @@
-//! The endpoints that re-encrypt and upgrade the store. A running server has exclusive use of a SQLite file, so the
-//! commands need them.
-
-pub mod upgrade;
+//! The endpoint that re-encrypts the store. A running server has exclusive use of a SQLite file, so the command needs it.
 
 use axum::Json;
 use axum::extract::{Request, State};

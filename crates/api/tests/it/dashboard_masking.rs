@@ -79,7 +79,6 @@ async fn broadcast_whose_row_has_followed(app: &TestApp) -> String {
         address_mask: "m…@example.com".into(),
         content_hash: "cd".into(),
         lane: Lane::new("elsewhere", Priority::Normal),
-        keeps_former_address: true,
     };
     app.claim_and_settle(|_| DeliveryEvent::AddressChanged(Box::new(change.clone()))).await;
     id_of(&broadcast)

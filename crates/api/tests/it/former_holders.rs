@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use crate::addresses_alone::{email, is_sent, opt_out, send};
 use crate::json_variants::stored_inputs;
 use crate::recipient_pages::visit;
-use crate::test_app::{TestApp, TestAppOptions};
 use crate::test_tracker::Tracker;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -409,15 +408,19 @@ async fn an_unset_ends_an_exception_that_an_opt_out_of_another_channel_has_narro
     }
 }
 
-pub async fn tracker_with_rollback() -> Tracker {
-    Tracker::set_up(TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await)
-        .await
+/// Deletes a recipient and leaves the links to their address without an opt-out, as in a store of format 0.7.
+async fn delete_and_leave_links(tracker: &Tracker, id: &str) {
+    tracker.ok(&format!("PUT /v1/recipients/{id}"), json!({"email": "ann@example.com"})).await;
+    tracker.ok(&format!("PUT /v1/preferences/{id}"), json!({"every": {"webhook": false}})).await;
+    tracker.ok(&format!("DELETE /v1/recipients/{id}"), Value::Null).await;
+    let remove_opt_out = "UPDATE preferences SET body = json_remove(body, '$.every') WHERE body LIKE '%webhook%'";
+    assert_eq!(tracker.app.store.with_connection(|db| db.execute(remove_opt_out, [])), Some(Ok(1)));
 }
 
 #[tokio::test]
-async fn the_links_that_the_previous_release_needs_end_with_an_erasure() {
-    let tracker = tracker_with_rollback().await;
-    remove_ann(&tracker, false).await;
+async fn links_without_an_opt_out_end_with_an_erasure() {
+    let tracker = Tracker::new().await;
+    delete_and_leave_links(&tracker, "ann").await;
     assert_eq!(preference_record_count(&tracker), 2);
     assert!(is_sent(&tracker, email("marketing", "ann@example.com")).await);
     erase(&tracker, "ann").await;
@@ -426,12 +429,11 @@ async fn the_links_that_the_previous_release_needs_end_with_an_erasure() {
 
 #[tokio::test]
 async fn a_full_address_first_forgets_those_without_an_opt_out() {
-    let tracker = tracker_with_rollback().await;
+    let tracker = Tracker::new().await;
     opt_out(&tracker, "ann").await;
     remove_ann(&tracker, false).await;
     for number in 0..128 {
-        tracker.ok(&format!("PUT /v1/recipients/{number}"), json!({"email": "ann@example.com"})).await;
-        tracker.ok(&format!("DELETE /v1/recipients/{number}"), Value::Null).await;
+        delete_and_leave_links(&tracker, &number.to_string()).await;
     }
     assert!(!is_sent(&tracker, email("marketing", "ann@example.com")).await);
 }

@@ -70,7 +70,6 @@ mod restore_hold;
 mod restricted_keys;
 mod retained_opt_outs;
 mod reused_ids;
-mod rolling_upgrade;
 mod row_only;
 mod schedule_runs;
 mod schedules;

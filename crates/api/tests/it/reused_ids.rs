@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use crate::addresses_alone::{is_sent, opt_out};
 use crate::former_holders::{
     email_of_category, erase, erase_address, fail_after_writes, page_of, preference_record_count, remove_ann, to_ann,
-    tracker_with_rollback,
 };
 use crate::recipient_pages::visit;
 use crate::test_tracker::Tracker;
@@ -226,11 +225,18 @@ async fn the_id_decides_again_once_it_has_had_the_address_again() {
     assert_eq!(preference_record_count(&tracker), 0);
 }
 
+/// Gives the unsubscribes the form that they have in a store of format 0.7.
+fn forget_who_unsubscribed(tracker: &Tracker) {
+    let forget = "UPDATE suppressions SET body = json_remove(body, '$.people') WHERE body LIKE '%people%'";
+    assert_ne!(tracker.app.store.with_connection(|db| db.execute(forget, [])).unwrap().unwrap(), 0);
+}
+
 #[tokio::test]
 async fn an_unsubscribe_that_does_not_say_who_made_it_outlasts_the_next_owners_consent() {
-    let tracker = tracker_with_rollback().await;
+    let tracker = Tracker::new().await;
     let bobs_page = page_of_id(&tracker, "bob@example.com").await;
     visit(&tracker.app, Method::POST, &page_of_id(&tracker, "ann@example.com").await, ONE_CLICK).await;
+    forget_who_unsubscribed(&tracker);
     remove_ann(&tracker, false).await;
     give_id_to_bob(&tracker).await;
     assert_unaffected(&tracker, &bobs_page, [false, true], "format 0.7").await;
@@ -238,13 +244,17 @@ async fn an_unsubscribe_that_does_not_say_who_made_it_outlasts_the_next_owners_c
 
 #[tokio::test]
 async fn an_unsubscribe_from_an_old_email_outlasts_the_next_owners_consent() {
-    for tracker in [Tracker::new().await, tracker_with_rollback().await] {
+    for has_old_form in [false, true] {
+        let tracker = Tracker::new().await;
         let page = page_of_id(&tracker, "ann@example.com").await;
         let bobs_page = page_of_id(&tracker, "bob@example.com").await;
         remove_ann(&tracker, false).await;
         give_id_to_bob(&tracker).await;
         for (form, expected) in [(ONE_CLICK, false), (Some("action=resubscribe"), true), (ONE_CLICK, false)] {
             visit(&tracker.app, Method::POST, &page, form).await;
+            if has_old_form && form == ONE_CLICK {
+                forget_who_unsubscribed(&tracker);
+            }
             assert_eq!(reach_ann(&tracker).await, [expected, true], "{form:?}");
         }
         assert_unaffected(&tracker, &bobs_page, [false, true], "a later unsubscribe").await;

@@ -10,7 +10,7 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner};
 use belfry_core::ports::holds::HoldStore as _;
-use belfry_core::ports::rollout::RolloutMonitor;
+use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
 use belfry_core::ports::schedules::{DueSchedules, Schedule, SchedulePage, ScheduleStore, WriteScheduleResult};
 use belfry_core::restored_work::hold_restored_work;
 use belfry_domain::timeline::EntryPoint;
@@ -20,7 +20,6 @@ use belfry_service::schedules::worker::{SchedulerDeps, run_due_schedules};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::rolling_upgrade::OngoingRollout;
 use crate::schedules::{
     app_at_full_minute, email_request, every_minute_schedule, get_schedule, save_schedule, schedule_events,
 };
@@ -308,7 +307,7 @@ async fn a_slot_that_is_refused_during_a_rollout_is_tried_again() {
     let permissions = [KeyPermission::Send, KeyPermission::Read, KeyPermission::Templates];
     app.api_key = app.create_api_key("acme", "live", "main", &permissions).await;
     let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
-    app.services.platform.format.rollout().attach(Arc::downgrade(&monitor));
+    app.services.platform.rollout.attach(Arc::downgrade(&monitor));
     let put_brand = async || app.request(Method::PUT, "/v1/brands/acme").json(&json!({"name": "Acme"})).send().await;
     put_brand().await;
     let mut body = every_minute_schedule();
@@ -356,5 +355,14 @@ async fn a_rejected_run_is_reported_once_and_sent_if_it_is_corrected_in_time() {
         assert_eq!([&schedule["missed_runs"], &schedule["next_runs"]], [&json!(0), &json!([])]);
         let events = schedule_events(&app);
         assert_eq!(events.iter().filter(|event| matches!(event, ScheduleEvent::Refused { .. })).count(), 1);
+    }
+}
+
+struct OngoingRollout;
+
+#[async_trait::async_trait]
+impl RolloutMonitor for OngoingRollout {
+    async fn rollout_status(&self) -> Result<RolloutStatus, belfry_core::ports::StoreError> {
+        Ok(RolloutStatus { is_in_progress: true, ..RolloutStatus::default() })
     }
 }

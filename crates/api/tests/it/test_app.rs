@@ -23,7 +23,6 @@ use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::simulated_failures::FailureInjector;
-use belfry_core::store_format::FormatGate;
 use belfry_core::system::SystemRng;
 use belfry_domain::ending::OutboxUse;
 use belfry_domain::outcome::DuplicateProtection;
@@ -101,8 +100,6 @@ pub struct TestAppOptions {
     pub frozen_clock: bool,
     /// Whether the dashboard's routes are served too.
     pub dashboard: bool,
-    /// Whether the store keeps the format of the previous release.
-    pub keep_rollback: bool,
     pub policy: Policy,
 }
 
@@ -124,7 +121,6 @@ impl Default for TestAppOptions {
             rate_limit: Arc::new(|| None),
             frozen_clock: false,
             dashboard: false,
-            keep_rollback: false,
             policy: policy(),
         }
     }
@@ -236,11 +232,7 @@ fn api_deps(
             loss_gate: options.loss_gate.clone(),
             inboxes: Some(inboxes.clone()),
             stored_templates: Some(templates.clone()),
-            format: if options.keep_rollback {
-                FormatGate::new(store.clone(), true, telemetry.clone())
-            } else {
-                FormatGate::current()
-            },
+            may_predate_0_4: false,
         },
     ));
     let workflows = workflow_service(&services, store);

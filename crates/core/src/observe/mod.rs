@@ -44,7 +44,7 @@ use crate::observe::store_health::StoreHealthEvent;
 use crate::ports::StoreError;
 use crate::ports::deliveries::QueueDepths;
 use crate::ports::provider::UpstreamService;
-use crate::store_format::{FormatBlocker, StoreFormat};
+use crate::store_format::StoreFormat;
 use crate::worker::WorkerRegistry;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,11 +121,6 @@ pub enum TelemetryEvent {
         cause: &'static str,
     },
     FormatRaised(StoreFormat),
-    /// Something was not stored, because the store's format cannot be raised.
-    FormatBlocked {
-        feature: &'static str,
-        blocker: FormatBlocker,
-    },
     /// A delivery was deferred because it needs a record that a newer version wrote.
     AwaitingUpgrade {
         delivery: DeliveryId,

@@ -5,9 +5,6 @@ use belfry_domain::UnixMs;
 
 use crate::ports::recipients::{Device, Profile, Recipient};
 
-/// For the log, if the store's format does not yet have the age of a device or a destination.
-pub const ADDRESS_AGES_FEATURE: &str = "keeping a sensitive step from later devices and destinations";
-
 // The keys in `Profile::written_at`. An address without one is as old as its profile, and a profile without one is
 // older than every trigger.
 const CREATED: &str = "+";

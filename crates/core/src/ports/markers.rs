@@ -29,13 +29,15 @@ pub enum Marker {
     Format7,
     /// The store has format 0.8.
     Format8,
+    /// The store has format 0.9.
+    Format9,
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::InboxRecords,
         Self::RecordsInHistory,
         Self::CopyInProgress,
@@ -47,6 +49,7 @@ impl Marker {
         Self::Format5,
         Self::Format7,
         Self::Format8,
+        Self::Format9,
     ];
 
     /// Returns the stored name, which must never change.
@@ -64,6 +67,7 @@ impl Marker {
             Self::Format5 => "format_0.5",
             Self::Format7 => "format_0.7",
             Self::Format8 => "format_0.8",
+            Self::Format9 => "format_0.9",
         }
     }
 

@@ -128,8 +128,6 @@ pub struct NewDevice {
     pub activity: Option<String>,
     pub push_type: Option<PushType>,
     pub is_self_registered: bool,
-    /// Whether the store's format has [`Device::added_at`].
-    pub keeps_added_at: bool,
     pub token: DeviceToken,
 }
 

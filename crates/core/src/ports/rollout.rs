@@ -1,11 +1,10 @@
 //! Compares the configurations of the nodes that share a store.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{OnceLock, Weak};
 
 use async_trait::async_trait;
 
 use super::StoreError;
-use crate::store_format::StoreFormat;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RolloutStatus {
@@ -18,9 +17,6 @@ pub struct RolloutStatus {
 #[async_trait]
 pub trait RolloutMonitor: Send + Sync + 'static {
     async fn rollout_status(&self) -> Result<RolloutStatus, StoreError>;
-
-    /// Returns the newest format that every node running at the last check supports.
-    fn oldest_node_format(&self) -> StoreFormat;
 }
 
 /// The monitor, which is attached after the services are built. An application without one has no other nodes.
@@ -33,24 +29,10 @@ impl RolloutHandle {
         self.0.get_or_init(|| monitor);
     }
 
-    fn monitor(&self) -> Option<Arc<dyn RolloutMonitor>> {
-        self.0.get().and_then(Weak::upgrade)
-    }
-
     pub async fn status(&self) -> Result<RolloutStatus, StoreError> {
-        match self.monitor() {
+        match self.0.get().and_then(Weak::upgrade) {
             Some(monitor) => monitor.rollout_status().await,
             None => Ok(RolloutStatus::default()),
         }
-    }
-
-    /// Whether every node supports `format` right now. A node that is shutting down cannot confirm it.
-    pub(crate) async fn confirm_support(&self, format: StoreFormat) -> Result<bool, StoreError> {
-        let Some(monitor) = self.monitor() else { return Ok(self.0.get().is_none()) };
-        if monitor.oldest_node_format() >= format {
-            // The monitor's last check may have failed, or be a minute old.
-            monitor.rollout_status().await?;
-        }
-        Ok(monitor.oldest_node_format() >= format)
     }
 }

@@ -41,8 +41,7 @@ pub fn apply_registration(existing: Option<&Device>, registration: &NewDevice, n
         is_self_registered: registration.is_self_registered,
         token: registration.token.clone(),
         registered_at: existing.map_or(now, |device| device.registered_at.max(now)),
-        added_at: (existing.filter(|_| registration.keeps_added_at))
-            .map(|device| device.added_at.unwrap_or(device.registered_at)),
+        added_at: existing.map(|device| device.added_at.unwrap_or(device.registered_at)),
         status: DeviceStatus::Live,
         previous_tokens: previous_tokens.into_iter().cloned().collect(),
     }

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use belfry_core::brand::store::BrandStore;
 use belfry_core::destination::{Destination, DestinationMap, MAX_BYTES, MAX_PER_BRAND};
 use belfry_core::platform::Platform;
-use belfry_core::policy::address_ages::ADDRESS_AGES_FEATURE;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
@@ -88,7 +87,7 @@ impl DestinationService {
         let create =
             ProfileSwap { recipient: recipient.to_owned(), expected: Profile::default(), new: Profile::default() };
         self.recipients.swap_profiles(owner, vec![create]).await?;
-        let added_at = self.platform.format_permits(ADDRESS_AGES_FEATURE).await.then(|| self.platform.clock.now());
+        let added_at = Some(self.platform.clock.now());
         let upsert = |stored: &mut Option<DestinationMap>| {
             let mut destinations = stored.clone().unwrap_or_default();
             generations.remove_outdated(&mut destinations);

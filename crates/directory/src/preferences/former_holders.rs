@@ -6,7 +6,7 @@
 //!
 //! These are written in this order and removed in the reverse one, so that a repeat completes either. They have no
 //! expiry, so they exist only while the person has an opt-out or a block. [`RecentAddresses`] bridge the time between.
-//! A node of 0.7 stores an opt-out without linking anything, so the links exist regardless while such a node may run.
+//! A store that had format 0.7 can also have links of people without an opt-out.
 
 use belfry_core::policy::holders::Holder;
 use belfry_core::policy::recent_addresses::RecentAddresses;
@@ -34,12 +34,7 @@ pub(crate) struct FormerHolders {
 impl PreferenceService {
     /// Call this before the profile is deleted. An erasure ends with [`Self::erase_recent_addresses`].
     pub async fn remember_addresses(&self, recipient: &RecipientRef, profile: &Profile) -> Result<()> {
-        let hashes = self.address_hashes(profile);
-        self.add_recent_addresses(recipient, &hashes).await?;
-        if !hashes.is_empty() && self.may_miss_opt_outs().await {
-            self.link(recipient, &hashes).await?;
-        }
-        Ok(())
+        self.add_recent_addresses(recipient, &self.address_hashes(profile)).await
     }
 
     /// Forgets the addresses that no opt-out or block needs.
@@ -103,7 +98,7 @@ impl PreferenceService {
             if linked.is_empty() && recent.is_empty() {
                 return Ok(false);
             }
-            let needs_links = self.has_opt_outs(recipient).await? || self.may_miss_opt_outs().await;
+            let needs_links = self.has_opt_outs(recipient).await?;
             if settled_for.replace(needs_links) == Some(needs_links) {
                 return Ok(!linked.is_empty());
             } else if needs_links {
@@ -225,11 +220,6 @@ impl PreferenceService {
     pub(crate) async fn has_opt_outs(&self, recipient: &RecipientRef) -> Result<bool> {
         let (retained, preferences) = try_join(self.retained(recipient), self.readable_preferences(recipient)).await?;
         Ok(retained.stops_messages(&preferences))
-    }
-
-    /// Whether a node of 0.7 may store an opt-out, now or after a rollback.
-    async fn may_miss_opt_outs(&self) -> bool {
-        !self.platform.format_permits("forgetting the addresses of a deleted recipient").await
     }
 
     /// Returns the oldest link of someone without an opt-out, or else of someone who is not blocked.

@@ -28,7 +28,7 @@ impl PreferenceService {
     ) -> Result<PutSuppressionResult> {
         let maker = maker.filter(|_| entry.kind == SuppressionKind::Unsubscribe && entry.channel == ChannelKind::Email);
         if let Some(maker) = maker {
-            self.note_maker(&mut entry, maker).await;
+            self.note_maker(&mut entry, maker);
         }
         let result = write_or_widen(&*self.suppressions, owner, entry, on_conflict).await?;
         if let (PutSuppressionResult::Stored(stored), Some(maker)) = (&result, maker) {
@@ -41,10 +41,8 @@ impl PreferenceService {
     }
 
     /// Keeps the unsubscribe from following others who leave its address.
-    pub(super) async fn note_maker(&self, entry: &mut SuppressionEntry, maker: &RecipientRef) {
-        if self.platform.format_permits("recording who unsubscribed").await {
-            entry.people = [RetainedOptOuts::person_hash(&self.platform.secret, maker)].into();
-        }
+    pub(super) fn note_maker(&self, entry: &mut SuppressionEntry, maker: &RecipientRef) {
+        entry.people = [RetainedOptOuts::person_hash(&self.platform.secret, maker)].into();
     }
 
     /// Call this before the consent of the scope's person lifts or narrows an unsubscribe.

@@ -221,7 +221,7 @@ impl PreferenceService {
         mut entry: SuppressionEntry,
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
-        self.note_maker(&mut entry, recipient).await;
+        self.note_maker(&mut entry, recipient);
         let result = write_or_widen(&*self.suppressions, &recipient.owner, entry.clone(), on_conflict).await?;
         let person = RetainedOptOuts::person_hash(&self.platform.secret, recipient);
         let mut copy = SuppressionEntry { since: self.platform.clock.now(), ..entry.clone() };

@@ -19,7 +19,6 @@ use std::sync::Arc;
 
 use belfry_core::message::Address;
 use belfry_core::platform::Platform;
-use belfry_core::policy::address_ages::ADDRESS_AGES_FEATURE;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
@@ -111,8 +110,6 @@ impl RecipientService {
         new_device: &NewDevice,
     ) -> Result<Option<Upserted<Device>>, StoreError> {
         let existing_device = self.store.get_device(owner, device_ref).await?;
-        let keeps_added_at = existing_device.is_some() && self.platform.format_permits(ADDRESS_AGES_FEATURE).await;
-        let new_device = &NewDevice { keeps_added_at, ..new_device.clone() };
         let mut now = self.platform.clock.now();
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let result = self.store.register_device(owner, &device_ref.recipient, new_device, now).await?;
@@ -154,7 +151,6 @@ impl RecipientService {
             activity,
             push_type,
             is_self_registered: false,
-            keeps_added_at: false,
             token: self.device_token(kind, token),
         }
     }

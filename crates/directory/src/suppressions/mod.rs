@@ -138,11 +138,8 @@ impl SuppressionService {
     pub async fn restore(
         &self,
         owner: &Owner,
-        mut entry: SuppressionEntry,
+        entry: SuppressionEntry,
     ) -> Result<Option<Upserted<SuppressionEntry>>, StoreError> {
-        if !entry.people.is_empty() && !self.platform.format_permits("recording who unsubscribed").await {
-            entry.people.clear();
-        }
         restore_entry(&*self.store, owner, entry, self.platform.clock.now()).await
     }
 

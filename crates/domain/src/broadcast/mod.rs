@@ -244,7 +244,7 @@ pub struct Broadcast {
     /// The upload in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Upload>,
-    /// Whether its rows are rendered by the rules of release 0.8. Needs that store format.
+    /// False if a release before 0.8 accepted it. Its rows then render as they did there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_rules_v6: bool,
     /// Number of uploads started, which is also the number of the latest one.
@@ -312,7 +312,7 @@ impl Broadcast {
             layout: None,
             audience_brand: None,
             upload: None,
-            has_rules_v6: false,
+            has_rules_v6: true,
             upload_count: 0,
             obsolete_chunks: Vec::new(),
             cursor: RowCursor::default(),

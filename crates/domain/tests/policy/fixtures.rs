@@ -411,7 +411,6 @@ fn near_future() -> UnixMs {
 
 fn address_change() -> AddressChange {
     AddressChange {
-        keeps_former_address: true,
         new_address: NewAddress { address: Some("ann@example.org".into()), link_token: None },
         address_hash: "cd".into(),
         address_mask: "a…@example.org".into(),

@@ -7,7 +7,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::history::HistoryStore;
 use belfry_core::ports::markers::Marker;
 use belfry_core::ports::mirror::{MirrorBatch, MirrorHeader, MirrorState};
-use belfry_core::store_format::StoreFormat;
 use futures::{TryStreamExt as _, stream};
 
 use super::Mirror;
@@ -41,9 +40,6 @@ impl Mirror {
         self.installation
             .set_marker(Marker::Outdated, Some(if was_empty { WAS_EMPTY } else { "backup" }.into()))
             .await?;
-        for (name, value) in header.markers.iter().filter_map(|marker| marker.split_once('=')).filter(|_| was_empty) {
-            self.installation.set_marker(Marker::from_name(name)?, Some(value.into())).await?;
-        }
         self.restore_entries(header, &batches, was_empty, count).await
     }
 
@@ -66,9 +62,13 @@ impl Mirror {
         count: &AtomicUsize,
     ) -> Result<MirroredPeriod> {
         // The entries may need a format that was raised in the lost period.
-        let markers = header.markers.iter().filter_map(|marker| marker.split_once('='));
-        let known_markers = markers.filter_map(|(name, value)| Some((Marker::from_name(name).ok()?, value.to_owned())));
-        StoreFormat::from_markers(&known_markers.collect()).max(StoreFormat::V0_4).write(&*self.installation).await?;
+        let stored_markers = self.installation.get_markers().await?;
+        for (name, value) in header.markers.iter().filter_map(|marker| marker.split_once('=')) {
+            let marker = Marker::from_name(name)?;
+            if !stored_markers.contains_key(&marker) && (was_empty || marker != Marker::RecordsInHistory) {
+                self.installation.set_marker(marker, Some(value.into())).await?;
+            }
+        }
         let complete_at = header.complete_at();
         self.join(&header, batches, !was_empty || complete_at.is_none()).await?;
         let restores: Vec<_> = (0..)

@@ -157,8 +157,7 @@ impl BroadcastService {
             created_by: caller.key_id.clone(),
             plan: request.plan,
         };
-        let has_rules_v6 = self.platform.permits_current_render_rules().await;
-        Ok((Broadcast { has_rules_v6, ..Broadcast::new_broadcast(new_broadcast, now) }, to_canonical_json(node)))
+        Ok((Broadcast::new_broadcast(new_broadcast, now), to_canonical_json(node)))
     }
 
     /// Stores a parsed broadcast. If the owner is at the limit, finished broadcasts are deleted, oldest first.

@@ -233,7 +233,7 @@ impl RowService {
             .flat_map(|row| row.candidate.problems())
             .find(|problem| SHARED_FIELDS.contains(&problem.pointer.as_str()))
             .cloned();
-        should_await_rollout(&self.platform.format, shared_problem.as_slice()).await
+        should_await_rollout(&self.platform.rollout, shared_problem.as_slice()).await
     }
 
     /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) rows.

@@ -348,7 +348,7 @@ async fn trigger_slots(
 async fn should_retry(deps: &SchedulerDeps, slot: UnixMs, problems: &[FieldProblem]) -> bool {
     deps.platform.clock.now().since(slot) < RETRY_PERIOD
         && (problems.iter().any(FieldProblem::is_retryable)
-            || should_await_rollout(&deps.platform.format, problems).await)
+            || should_await_rollout(&deps.platform.rollout, problems).await)
 }
 
 fn run_outcome(schedule: &Schedule, slot: UnixMs, outcome: AcceptOutcome) -> ScheduleRunOutcome {

@@ -27,8 +27,8 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::retention::RetentionStore;
+use belfry_core::ports::rollout::RolloutHandle;
 use belfry_core::records::{Records, Result};
-use belfry_core::store_format::FormatGate;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, NotificationId, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
@@ -136,7 +136,7 @@ pub struct Recovery {
     pub(crate) conditions: Arc<Conditions>,
     pub(crate) sends: Arc<Sends>,
     pub(crate) intake: Arc<dyn Intake>,
-    pub(crate) format: Arc<FormatGate>,
+    pub(crate) rollout: Arc<RolloutHandle>,
     pub(crate) records: Arc<Records>,
     pub(crate) holds: Arc<dyn HoldStore>,
     pub(crate) vault: Arc<Vault>,

@@ -119,7 +119,7 @@ impl Recovery {
         let (recipients, templates) = self.sends.load_send_inputs(caller, std::slice::from_ref(send)).await?;
         Ok(SendPreparer {
             intake: &*self.intake,
-            format: &self.format,
+            rollout: &self.rollout,
             clock: &*self.clock,
             policy: (self.policy)(),
             caller,
@@ -147,7 +147,7 @@ impl Recovery {
         };
         let problems = candidate.as_ref().map(|candidate| candidate.problems().to_vec()).unwrap_or_default();
         if pass != Pass::Final
-            && !retry_period(&problems, should_await_rollout(&self.format, &problems).await).is_zero()
+            && !retry_period(&problems, should_await_rollout(&self.rollout, &problems).await).is_zero()
         {
             return Ok(false);
         }

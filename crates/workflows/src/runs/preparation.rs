@@ -10,11 +10,10 @@ use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_accept::templates::LoadedTemplates;
 use belfry_accept::{Candidate, DerivedIntent, Intake, StepIntent};
 use belfry_core::policy::Policy;
-use belfry_core::policy::address_ages::ADDRESS_AGES_FEATURE;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
+use belfry_core::ports::rollout::RolloutHandle;
 use belfry_core::records::Result;
-use belfry_core::store_format::FormatGate;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
 use belfry_domain::workflow::{RunEnd, RunError, SendStep};
@@ -32,7 +31,7 @@ use crate::triggers::people::actors_of;
 
 pub(super) struct SendPreparer<'a> {
     pub intake: &'a dyn Intake,
-    pub format: &'a FormatGate,
+    pub rollout: &'a RolloutHandle,
     pub clock: &'a dyn Clock,
     pub policy: Arc<Policy>,
     pub caller: &'a Caller,
@@ -50,8 +49,7 @@ impl SendPreparer<'_> {
         let mut recipients = None;
         if is_sensitive {
             let triggered_at = run.sources().iter().map(|trigger| trigger.state.created_at).min()?;
-            let knows_device_ages = self.format.permits(ADDRESS_AGES_FEATURE, self.clock).await;
-            let (earlier, has_later_address) = self.recipients.as_of(run.recipient(), triggered_at, knows_device_ages);
+            let (earlier, has_later_address) = self.recipients.as_of(run.recipient(), triggered_at);
             run.step_denied_later_address = has_later_address.then_some(pending.step);
             recipients = Some(earlier);
         }
@@ -91,7 +89,7 @@ impl SendPreparer<'_> {
     async fn should_await_rollout(&self, pending: &PendingSend, problems: &[FieldProblem]) -> bool {
         problems.iter().all(|problem| skip_reason(problem) != Some(ChannelSkipReason::TooLarge))
             && pending.is_within(ROLLOUT_RETRY_PERIOD, self.clock.now())
-            && should_await_rollout(self.format, problems).await
+            && should_await_rollout(self.rollout, problems).await
     }
 
     /// Prepares the notification for those of `channels` on which the recipient has an address.
@@ -161,7 +159,7 @@ impl Sends {
         let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&pending)).await?;
         let preparer = SendPreparer {
             intake: &*self.intake,
-            format: &self.format,
+            rollout: &self.rollout,
             clock: &*self.clock,
             policy: (self.progress.policy)(),
             caller: &caller,

@@ -86,7 +86,7 @@ impl Sends {
         if self.loader.loss_gate.epoch() != read_in {
             return Ok(Vec::new());
         }
-        let is_rolling_out = should_await_rollout(&self.format, &all_problems).await;
+        let is_rolling_out = should_await_rollout(&self.rollout, &all_problems).await;
         let mut handlers = Vec::new();
         for ((send, problems), confirmation) in refusals.into_iter().zip(confirmations) {
             match confirmation {

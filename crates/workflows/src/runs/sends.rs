@@ -15,8 +15,8 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS};
 use belfry_core::ports::recipients::RecipientStore;
+use belfry_core::ports::rollout::RolloutHandle;
 use belfry_core::records::{Records, Result};
-use belfry_core::store_format::FormatGate;
 use belfry_domain::notification::{Collapse, SkippedChannels};
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
 use belfry_domain::{Lane, NotificationId, UnixMs};
@@ -168,7 +168,7 @@ pub(crate) struct Sends {
     pub progress: Arc<ProgressReader>,
     pub intake: Arc<dyn Intake>,
     pub loader: Arc<ReferenceLoader>,
-    pub format: Arc<FormatGate>,
+    pub rollout: Arc<RolloutHandle>,
     pub records: Arc<Records>,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub recipients: Arc<dyn RecipientStore>,
@@ -219,7 +219,7 @@ impl Sends {
         let mut refusals = Vec::new();
         let preparer = SendPreparer {
             intake: &*self.intake,
-            format: &self.format,
+            rollout: &self.rollout,
             clock: &*self.clock,
             policy: (self.progress.policy)(),
             caller: &caller,

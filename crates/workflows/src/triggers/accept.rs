@@ -290,7 +290,7 @@ impl Triggers {
         if let Err(problem) = self.check_request_limits(caller, &workflow, &request) {
             return Ok(Err(TriggerOutcome::Refused(vec![problem])));
         }
-        if let Some(problem) = self.check_start(&mut request).await? {
+        if let Some(problem) = self.check_start(&mut request) {
             return Ok(Err(TriggerOutcome::Refused(vec![problem])));
         }
         let attachments = request.attachments.take().map(|json| self.attachments.new_attachments(json, &workflow));
@@ -329,7 +329,7 @@ impl Triggers {
             copies,
             categories,
             guests: BTreeMap::new(),
-            has_rules_v6: self.people.platform.permits_current_render_rules().await,
+            has_rules_v6: true,
             named_runs: request.audience.named_runs(arrival.id, &workflow),
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();

@@ -6,8 +6,6 @@
 //! key.
 
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::records::Result;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::MAX_TIME_AHEAD;
 use belfry_request::fields::FieldProblem;
@@ -19,19 +17,12 @@ use crate::lists::{List, Waiting};
 use crate::recovery::verdict::Work;
 
 impl Triggers {
-    /// Drops a start that has passed, and returns the problem of one that cannot be stored.
-    pub(super) async fn check_start(&self, request: &mut TriggerRequest) -> Result<Option<FieldProblem>> {
+    /// Drops a start that has passed, and returns the problem of one that is too far ahead.
+    pub(super) fn check_start(&self, request: &mut TriggerRequest) -> Option<FieldProblem> {
         let now = self.clock.now();
         request.start_at.take_if(|at| *at <= now);
-        let detail = match request.start_at {
-            None => return Ok(None),
-            Some(at) if at > now.plus(MAX_TIME_AHEAD) => "must be at most three years ahead".to_owned(),
-            Some(_) => match self.people.platform.format.raise(StoreFormat::V0_8).await? {
-                Ok(()) => return Ok(None),
-                Err(blocker) => format!("needs store format 0.8: {}", blocker.message()),
-            },
-        };
-        Ok(Some(FieldProblem::new("/start_at", detail)))
+        let is_too_late = request.start_at > Some(now.plus(MAX_TIME_AHEAD));
+        is_too_late.then(|| FieldProblem::new("/start_at", "must be at most three years ahead"))
     }
 }
 

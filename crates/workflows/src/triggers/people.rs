@@ -111,9 +111,7 @@ impl TriggerPeople {
                     content.frozen_actor = Some(FrozenActor::default());
                 }
             }
-            if let Some(patch) = write.guest_description().filter(|_| request.audience.recipients.contains(&write.id))
-                && self.platform.format_permits("keeping guests apart who share an email address").await
-            {
+            if let Some(patch) = write.guest_description().filter(|_| request.audience.recipients.contains(&write.id)) {
                 content.guests.insert(write.id.clone(), Guest::new(&self.platform.secret, owner, patch));
             }
             let needs_write = is_change || renews_times;

@@ -221,10 +221,10 @@ pub(crate) struct TriggerContent {
     /// For `drop_muted`: the runs of the recipients who were named beside `topics`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub named_runs: BTreeSet<RunId>,
-    /// By id. Needs store format 0.8.
+    /// By id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub guests: BTreeMap<String, Guest>,
-    /// Whether its messages are rendered by the rules of release 0.8. Needs that store format.
+    /// False if a release before 0.8 accepted it. Its messages then render as they did there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_rules_v6: bool,
 }

@@ -61,7 +61,7 @@ fn pause_forever(run: &SimRun, target: PauseTarget, rng: &mut SplitMix64) {
 /// Blocks some of the people at random times, and lets others opt out of everything. An opt-out does not apply to
 /// required classes, so their messages are still wanted.
 pub fn block_or_opt_out(run: &SimRun, people: impl IntoIterator<Item = String>) {
-    expect_ready(StoreFormat::CURRENT.initialize(&*run.store));
+    expect_ready(StoreFormat::initialize(&*run.store));
     let mut rng = SplitMix64(run.plan.seed ^ 0xb10c);
     for recipient in people {
         let person = RecipientRef { owner: owner(), recipient };

@@ -50,7 +50,7 @@ impl Site {
         let world = old_side.world.clone();
         let mut new_side = old_side.clone_handle();
         new_side.store = SqliteStore::in_memory(world.node_runtime(WORLD));
-        expect_ready(StoreFormat::CURRENT.initialize(&*old_side.store));
+        expect_ready(StoreFormat::initialize(&*old_side.store));
         world.observations().old_primary = Some(OldPrimary::new(old_side.store.clone(), !plan.is_ack));
         let runs = SqliteStore::in_memory(world.node_runtime(WORLD));
         Arc::new(Self { world, old_side, new_side, runs, nodes: Mutex::default(), healed_at: OnceLock::new() })

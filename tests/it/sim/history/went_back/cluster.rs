@@ -77,7 +77,7 @@ impl Cluster {
         run.classes.insert(PAUSED_CLASS.into(), Class { name: PAUSED_CLASS.into(), ..run.classes["receipt"].clone() });
         // A replay that refreshes the pauses wakes two workers.
         run.world.sim.ignore_wake_order();
-        expect_ready(StoreFormat::CURRENT.initialize(&*run.store));
+        expect_ready(StoreFormat::initialize(&*run.store));
         run.store.enable_change_log();
         let mailer = Arc::new(Mailer {
             sim: run.world.sim.clone(),
