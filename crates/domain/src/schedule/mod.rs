@@ -14,7 +14,7 @@ use jiff::tz::Offset;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-pub use cron::{Cron, CronField, MAX_CRON_LENGTH, ParseCronError};
+pub use cron::{Cron, MAX_CRON_LENGTH, ParseCronError};
 
 use crate::time::UnixMs;
 use crate::zone::Zone;

@@ -1,6 +1,6 @@
 //! Cron expression syntax, and the errors for invalid expressions.
 
-use belfry_domain::schedule::{Cron, CronField};
+use belfry_domain::schedule::Cron;
 
 use super::{format_time, parse_time, recurrence};
 
@@ -27,10 +27,10 @@ fn fields_take_numbers_names_lists_ranges_and_steps() {
     assert_first_runs("0 9 * FEB,11 *", "2026-02-28T09:00:00Z", &["2026-11-01T09:00:00Z"]);
     assert_first_runs("0 0 31 * *", start, &["2026-01-31T00:00:00Z", "2026-03-31T00:00:00Z", "2026-05-31T00:00:00Z"]);
     // Sunday is both 0 and 7, and may also end a range.
-    for sunday in ["0", "7", "sun", "SUN", "0,7"] {
+    for sunday in ["0", "7", "sun", "SUN", "0,7", "0-sun", "sun-sun", "7-0", "0-7/7"] {
         assert_first_runs(&format!("0 0 * * {sunday}"), start, &["2026-01-04T00:00:00Z", "2026-01-11T00:00:00Z"]);
     }
-    for weekend in ["sat-sun", "6-7", "6,0", "sat,7"] {
+    for weekend in ["sat-sun", "6-7", "6-0", "sat-00/1", "6,0", "sat,7"] {
         assert_first_runs(&format!("0 0 * * {weekend}"), start, &["2026-01-03T00:00:00Z", "2026-01-04T00:00:00Z"]);
     }
     assert_first_runs("@weekly", start, &["2026-01-04T00:00:00Z"]);
@@ -57,35 +57,40 @@ fn an_expression_is_displayed_as_given_with_normalised_whitespace() {
 
 #[test]
 fn an_invalid_expression_is_reported_by_field() {
-    use CronField::{Day, Hour, Minute, Month, Weekday};
     for (cron, field, message) in [
-        ("60 * * * *", Minute, "minute (field 1): must be from 0 to 59"),
-        ("-1 * * * *", Minute, "minute (field 1): must be `*`, or numbers from 0 to 59"),
-        ("*/0 * * * *", Minute, "a step must not be 0"),
-        ("*/90 * * * *", Minute, "a step of 90 matches only the first value; the maximum here is 59"),
-        ("*/x * * * *", Minute, "a step must be a number"),
-        ("5/15 * * * *", Minute, "a step must follow `*` or a range, as in `*/5` or `0-59/5`"),
-        ("1,,2 * * * *", Minute, "must be `*`"),
-        ("+5 * * * *", Minute, "must be `*`"),
-        ("0 24 * * *", Hour, "hour (field 2): must be from 0 to 23"),
-        ("0 22-3 * * *", Hour, "must be in ascending order; to wrap around, use `22-23,0-3`"),
-        ("0 9am * * *", Hour, "hour (field 2)"),
-        ("0 0 0 * *", Day, "day of the month (field 3): must be from 1 to 31"),
-        ("0 0 L-1 * *", Day, "or `L` for the last day"),
-        ("0 0 * * L", Weekday, "day of the week (field 5)"),
-        ("0 0 ? * *", Day, "day of the month (field 3)"),
-        ("0 0 30 2 *", Day, "this day does not occur in any of the specified months"),
-        ("0 0 31 2,4,6,9,11 *", Day, "does not occur in any of the specified months"),
-        ("0 0 31 2 */2", Day, "does not occur in any of the specified months"),
-        ("0 0 * 13 *", Month, "month (field 4): must be from 1 to 12"),
-        ("0 0 * january *", Month, "or a name from jan to dec"),
-        ("0 0 * * 8", Weekday, "day of the week (field 5): must be from 0 to 7"),
-        ("0 0 * * fri#2", Weekday, "or a name from sun to sat"),
-        ("0 0 * * wed-mon", Weekday, "to wrap around, use `3-7,0-1`"),
+        ("60 * * * *", 1, "minute (field 1): must be from 0 to 59"),
+        ("-1 * * * *", 1, "minute (field 1): must be from 0 to 59"),
+        ("*/0 * * * *", 1, "`/` for a step"),
+        ("*/90 * * * *", 1, "a step of 90 matches only the first value"),
+        ("*/x * * * *", 1, "`/` for a step"),
+        ("5/15 * * * *", 1, "a step after `*` or a range"),
+        ("1,,2 * * * *", 1, "`,` for lists"),
+        ("+5 * * * *", 1, "must be from 0 to 59"),
+        ("0 24 * * *", 2, "hour (field 2): must be from 0 to 23"),
+        ("0 22-3 * * *", 2, "ascending ranges"),
+        ("0 9-17/15,20 * * *", 2, "a step of 15 matches only the first value"),
+        ("0 9am * * *", 2, "hour (field 2)"),
+        ("0 0 0 * *", 3, "day of the month (field 3): must be from 1 to 31"),
+        ("0 0 L-1 * *", 3, "or `L` for the last day"),
+        ("0 0 15w * *", 3, "or `L` for the last day"),
+        ("0 0 ? * *", 3, "day of the month (field 3)"),
+        ("0 0 30 2 *", 3, "this day does not occur in any of the specified months"),
+        ("0 0 31 2,4,6,9,11 *", 3, "does not occur in any of the specified months"),
+        ("0 0 31 2 */2", 3, "does not occur in any of the specified months"),
+        ("0 0 * 13 *", 4, "month (field 4): must be from 1 to 12"),
+        ("0 0 * january *", 4, "or a name from jan to dec"),
+        // Names are valid only in their own field: a weekday name is not a month.
+        ("0 0 * mon *", 4, "or a name from jan to dec"),
+        ("0 0 * * 8", 5, "day of the week (field 5): must be from 0 to 7"),
+        ("0 0 * * L", 5, "day of the week (field 5)"),
+        ("0 0 * * 5L", 5, "or a name from sun to sat"),
+        ("0 0 * * fri#2", 5, "or a name from sun to sat"),
+        ("0 0 1 * +fri", 5, "or a name from sun to sat"),
+        ("0 0 * * */14", 5, "a step of 14 matches only the first value"),
+        ("0 0 * * wed-mon", 5, "ascending ranges"),
     ] {
-        let error = cron.parse::<Cron>().unwrap_err();
-        assert_eq!(error.field, Some(field), "{cron}");
-        assert!(error.to_string().contains(message), "{cron}: {error}");
+        let error = cron.parse::<Cron>().unwrap_err().to_string();
+        assert!(error.contains(&format!("(field {field})")) && error.contains(message), "{cron}: {error}");
     }
     for (cron, message) in [
         ("", "must have 5 fields (minute, hour, day of the month, month, day of the week), but has 0"),
@@ -94,12 +99,9 @@ fn an_invalid_expression_is_reported_by_field() {
         ("@reboot", "unknown shorthand; must be one of @hourly"),
         (&"1,".repeat(101), "at most 200 characters"),
     ] {
-        let error = cron.parse::<Cron>().unwrap_err();
-        assert_eq!(error.field, None, "{cron}");
-        assert!(error.to_string().contains(message), "{cron}: {error}");
+        let error = cron.parse::<Cron>().unwrap_err().to_string();
+        assert!(error.contains(message) && !error.contains("(field"), "{cron}: {error}");
     }
-    // Names are valid only in their own field: a weekday name is not a month.
-    assert_eq!("0 0 * mon *".parse::<Cron>().unwrap_err().field, Some(Month));
 }
 
 #[test]
