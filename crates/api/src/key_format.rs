@@ -42,10 +42,7 @@ pub fn is_well_formed(key: &str) -> bool {
 #[must_use]
 pub fn extract_random_bytes(key: &str, environment: &str) -> Option<[u8; RANDOM_BYTES]> {
     let (_, digits) = key.rsplit_once('_')?;
-    let mut random_bytes = [0; RANDOM_BYTES];
-    for (index, byte) in random_bytes.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(digits.get(2 * index..2 * index + 2)?, 16).ok()?;
-    }
+    let random_bytes = belfry_domain::decode_hex(digits.get(..2 * RANDOM_BYTES)?)?;
     (build_key(environment, random_bytes) == key).then_some(random_bytes)
 }
 
@@ -85,12 +82,6 @@ impl NewKey {
         let ApiKey { name, tenant, environment, namespace, permissions, only, .. } = key.clone();
         let expires_at = expires_at.or(key.expires_at.map(|at| now.plus(at.since(key.created_at))));
         Self { name, tenant, environment, namespace: Some(namespace), permissions, only, expires_at }
-    }
-
-    /// Whether the key needs store format 0.8, because an older node could not enforce it.
-    #[must_use]
-    pub const fn needs_current_format(&self) -> bool {
-        self.only.is_some() || self.expires_at.is_some()
     }
 
     /// Checks the limits and the expiry.

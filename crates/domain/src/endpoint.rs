@@ -10,7 +10,7 @@ use crate::admission::AdmissionVerdict;
 use crate::channel::ChannelKind;
 use crate::class::Class;
 use crate::delivery::{DeferReason, Delivery, ParkReason, State};
-use crate::hex::hex_digits;
+use crate::hex::hex;
 use crate::key::{Key, KeyKind, derive_key};
 use crate::lane::named_enum;
 use crate::notification::Notification;
@@ -301,7 +301,7 @@ impl Delivery {
         let mut name = String::with_capacity(self.tenant.len() + 9);
         name.push_str(&self.tenant);
         name.push(QUEUE_SEPARATOR);
-        name.extend(receiver_hash.as_bytes()[..4].iter().copied().flat_map(hex_digits).map(char::from));
+        name.push_str(&hex(&receiver_hash.as_bytes()[..4]));
         Cow::from(name)
     }
 

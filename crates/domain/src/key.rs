@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::hex::hex_digits;
+use crate::hex::decode_hex;
 use crate::sha256::sha256_of_parts;
 use crate::time::UnixMs;
 
@@ -161,9 +161,7 @@ impl Key {
         let mut buffer = [0; 28];
         let text = &mut buffer[..prefix.len() + 24];
         text[..prefix.len()].copy_from_slice(prefix.as_bytes());
-        for (pair, byte) in text[prefix.len()..].as_chunks_mut().0.iter_mut().zip(self.0) {
-            *pair = hex_digits(byte);
-        }
+        hex::encode_to_slice(self.0, &mut text[prefix.len()..]).map_err(|_| fmt::Error)?;
         out.write_str(std::str::from_utf8(text).unwrap_or_default())
     }
 }
@@ -196,20 +194,7 @@ impl FromStr for Key {
     type Err = ParseIdError;
 
     fn from_str(text: &str) -> Result<Self, ParseIdError> {
-        let digits = text.as_bytes();
-        if digits.len() != 24 || digits.iter().any(u8::is_ascii_uppercase) {
-            return Err(ParseIdError);
-        }
-        let mut key = [0; 12];
-        for (byte, pair) in key.iter_mut().zip(digits.as_chunks::<2>().0) {
-            let pair = std::str::from_utf8(pair).map_err(|_| ParseIdError)?;
-            // `from_str_radix` accepts a leading sign, which is not a hex digit.
-            if pair.starts_with('+') {
-                return Err(ParseIdError);
-            }
-            *byte = u8::from_str_radix(pair, 16).map_err(|_| ParseIdError)?;
-        }
-        Ok(Self(key))
+        decode_hex(text).map(Self).ok_or(ParseIdError)
     }
 }
 

@@ -67,7 +67,7 @@ pub use action::{Action, ActionRequest};
 pub use channel::ChannelKind;
 pub use class::{Class, SendOrder};
 pub use delivery::{Delivery, State};
-pub use hex::hex;
+pub use hex::{decode_hex, hex};
 pub use key::{BatchId, BroadcastId, DeliveryId, Key, KeyKind, NotificationId, RunId, TriggerId, derive_key};
 pub use lane::{Lane, Priority};
 pub use notification::Notification;

@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::layout::NAME_DIGEST_LEN;
-use crate::codec::{Result, corrupt, decode_hex};
+use crate::codec::{Result, corrupt};
 use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
@@ -40,7 +40,7 @@ impl RedisStore {
         terms: &[String],
         after: Option<&str>,
     ) -> Result<Vec<HolderPage>> {
-        let after = after.and_then(decode_hex).unwrap_or_default();
+        let after: Vec<u8> = after.and_then(belfry_domain::decode_hex).unwrap_or_default();
         let mut args = vec![b"find".to_vec(), after, decimal_arg(MAX_RECIPIENT_PAGE_SIZE)];
         args.extend(terms.iter().map(|term| term.as_bytes().to_vec()));
         let owner_hash = hash_owner(owner);

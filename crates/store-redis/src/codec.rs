@@ -37,7 +37,6 @@ pub(crate) use claim::encode_release;
 pub use claim::{ClaimHeader, read_claim, read_claim_fences};
 pub use delivery_body::encode_delivery_body;
 pub(crate) use header::HeaderReader;
-pub use hex::decode_hex;
 pub use index::{
     IndexKind, address_terms, encode_index_entry, index_hash, label_hash, phone_term, provider_hash, state_hash,
 };
@@ -109,7 +108,7 @@ const NEWER_RECORD: StoreError = StoreError::Newer("a delivery or its notificati
 /// Parses a cursor into a list that spans the shards: the shard number, a dot, and the member in hex.
 pub(crate) fn parse_shard_cursor(text: &str) -> Option<(u16, Vec<u8>)> {
     let (shard, member) = text.split_once('.')?;
-    Some((shard.parse().ok()?, decode_hex(member)?))
+    Some((shard.parse().ok()?, belfry_domain::decode_hex(member)?))
 }
 
 /// Encodes a number as six big-endian bytes, saturating at the 48-bit maximum.
@@ -355,11 +354,7 @@ fn encode_new_notification(
 
 /// Decodes a hex fingerprint into its 32 bytes.
 fn decode_fingerprint(text: &str) -> Result<[u8; 32]> {
-    let mut bytes = [0; 32];
-    match hex::decode_hex_into(text, &mut bytes).map(<[u8]>::len) {
-        Some(32) => Ok(bytes),
-        _ => Err(StoreError::Unavailable("a fingerprint must be 64 hex digits".into())),
-    }
+    belfry_domain::decode_hex(text).ok_or_else(|| StoreError::Unavailable("a fingerprint must be 64 hex digits".into()))
 }
 
 /// Formats a time for humans, to the second.

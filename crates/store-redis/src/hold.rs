@@ -173,7 +173,7 @@ fn encode_cursor(shard: u16, cursor: &ShardCursor) -> String {
 
 fn decode_cursor(text: &str) -> Option<(u16, ShardCursor)> {
     let (shard, encoded_parts) = text.split_once('.')?;
-    let parts: Option<Vec<Vec<u8>>> = encoded_parts.split('.').map(codec::decode_hex).collect();
+    let parts: Option<Vec<Vec<u8>>> = encoded_parts.split('.').map(belfry_domain::decode_hex).collect();
     let cursor: ShardCursor = parts?.try_into().ok()?;
     // An invalid score would make the script fail.
     let score = std::str::from_utf8(&cursor[3]).ok()?;

@@ -21,7 +21,7 @@ use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::layout::suppression;
-use crate::codec::{Result, corrupt, decode_hex, reply};
+use crate::codec::{Result, corrupt, reply};
 use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
@@ -50,7 +50,7 @@ fn decode_address_entries(values: Value) -> SuppressionLookupResult {
 /// Converts a list cursor to its Redis form, in which the id is raw bytes instead of hex.
 fn pack_cursor(cursor: &str) -> Option<Vec<u8>> {
     let (time, id) = suppressions::parse_cursor(cursor)?.split_at(TIME_DIGITS);
-    Some([time.as_bytes(), &decode_hex(id)?].concat())
+    Some([time.as_bytes(), &belfry_domain::decode_hex::<Vec<u8>>(id)?].concat())
 }
 
 fn unpack_cursor(cursor: &[u8]) -> Result<String> {

@@ -12,7 +12,7 @@ use belfry_core::store_rules::devices::hash_parts;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
-use crate::codec::{Result, corrupt, decode_hex};
+use crate::codec::{Result, corrupt};
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 
@@ -40,7 +40,7 @@ impl DeviceLocation {
 
     fn parse(text: &str) -> Option<Self> {
         let (recipient, device) = text.split_once(':')?;
-        let recipient = decode_hex(recipient)?.try_into().ok()?;
+        let recipient = belfry_domain::decode_hex(recipient)?;
         Some(Self { recipient_digest: recipient, device_id: device.to_owned() })
     }
 }

@@ -60,31 +60,17 @@ impl FromSql for FingerprintColumn {
 
 impl rusqlite::ToSql for FingerprintColumn {
     fn to_sql(&self, parameter: rusqlite::types::Assign<'_>) -> rusqlite::Result<()> {
-        match decode_hex(&self.0) {
+        match belfry_domain::decode_hex::<Vec<u8>>(&self.0).filter(|bytes| !bytes.is_empty()) {
             Some(bytes) => parameter.assign_transient_blob(bytes),
             None => parameter.assign_transient_text(&self.0),
         }
     }
 }
 
-/// Decodes only hex that round-trips: an even number of lowercase digits.
-fn decode_hex(text: &str) -> Option<Vec<u8>> {
-    let digit_value = |byte: u8| match byte {
-        b'0'..=b'9' => Some(byte - b'0'),
-        b'a'..=b'f' => Some(byte - b'a' + 10),
-        _ => None,
-    };
-    let (pairs, remainder) = text.as_bytes().as_chunks();
-    if text.is_empty() || !remainder.is_empty() {
-        return None;
-    }
-    pairs.iter().map(|&[high, low]| Some(digit_value(high)? << 4 | digit_value(low)?)).collect()
-}
-
 /// Returns the index key for an address or recipient hash: its first eight bytes. Equal hashes have equal keys; the
 /// full hash is compared in the record.
 pub fn address_key(hash: &str) -> i64 {
-    let prefix = decode_hex(hash.get(..16).unwrap_or_default()).unwrap_or_else(|| hash.as_bytes().to_vec());
+    let prefix = hash.get(..16).and_then(belfry_domain::decode_hex).unwrap_or_else(|| hash.as_bytes().to_vec());
     let mut key = [0; 8];
     key.iter_mut().zip(prefix).for_each(|(key_byte, prefix_byte)| *key_byte = prefix_byte);
     i64::from_be_bytes(key)

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use belfry_domain::hex;
+use belfry_domain::{decode_hex, hex};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ports::deliveries::Owner;
@@ -60,13 +60,7 @@ impl Serialize for AttachmentId {
 impl<'de> Deserialize<'de> for AttachmentId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let mut bytes = [0; DIGEST_LEN];
-        let is_valid = text.len() == 2 * DIGEST_LEN && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        for (index, byte) in bytes.iter_mut().enumerate().filter(|_| is_valid) {
-            let hex_pair = text.get(2 * index..2 * index + 2).unwrap_or_default();
-            *byte = u8::from_str_radix(hex_pair, 16).map_err(serde::de::Error::custom)?;
-        }
-        if is_valid { Ok(Self(bytes)) } else { Err(serde::de::Error::custom("expected a digest of 64 hex digits")) }
+        decode_hex(&text).map(Self).ok_or_else(|| serde::de::Error::custom("expected a digest of 64 hex digits"))
     }
 }
 

@@ -12,8 +12,8 @@ use belfry_domain::{Delivery, NotificationId};
 use super::header::HeaderWriter;
 use super::layout::{self, Field, RESTORED_ORDINAL, moved_tombstone};
 use super::{
-    EncodedNotification, HeaderReader, IndexKind, Result, corrupt, decode_hex, encode_index_entry, encode_time,
-    encode_u48, encode_worker_name, provider_hash, read_tombstone, receipt_deadline, state_code,
+    EncodedNotification, HeaderReader, IndexKind, Result, corrupt, encode_index_entry, encode_time, encode_u48,
+    encode_worker_name, provider_hash, read_tombstone, receipt_deadline, state_code,
 };
 use crate::search::shard_position;
 use crate::store::{decimal_arg, signed_arg};
@@ -25,8 +25,7 @@ const FIRST_REDIS_POSITION: u64 = 1 << 51;
 
 /// Encodes a tombstone. `moved_revision` is set if the record was moved to the history store instead of deleted.
 pub fn encode_tombstone(tombstone: &Tombstone, moved_revision: Option<u64>) -> Result<Vec<u8>> {
-    let fingerprint = decode_hex(&tombstone.fingerprint)
-        .filter(|bytes| bytes.len() == moved_tombstone::FINGERPRINT.len)
+    let fingerprint = belfry_domain::decode_hex::<[u8; 16]>(&tombstone.fingerprint)
         .ok_or_else(|| StoreError::Unavailable("a tombstone's fingerprint must be 32 hex digits".into()))?;
     let mut value = HeaderWriter::<{ moved_tombstone::LEN }>::new();
     value.set(moved_tombstone::FINGERPRINT, fingerprint);

@@ -102,7 +102,7 @@ fn decode_signature(text: &str) -> Option<Vec<u8>> {
     if !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return STANDARD.decode(text).ok();
     }
-    (0..text.len()).step_by(2).map(|index| u8::from_str_radix(text.get(index..index + 2)?, 16).ok()).collect()
+    belfry_domain::decode_hex(&text.to_ascii_lowercase())
 }
 
 /// Rejects settings that the chosen `auth` method ignores, so that nobody relies on a check that never runs.
