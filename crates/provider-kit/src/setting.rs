@@ -106,14 +106,14 @@ pub async fn reread_secret(path: &Path) -> Option<SecretString> {
     (!line.trim().is_empty() && !line.contains(['\0', '\r', '\n'])).then(|| line.into())
 }
 
-/// Explains why a configured file could not be read. A binary file is most often a key or certificate that has not been
-/// converted to PEM.
+/// Explains why a configured file could not be read. One that is not text is most often a key or certificate that has
+/// not been converted to PEM.
 #[must_use]
 pub fn describe_read_error(file: &Path, error: &io::Error) -> String {
     let path = file.display();
-    if file::is_binary(error) {
+    if error.kind() == io::ErrorKind::InvalidData {
         return format!(
-            "{path} cannot be read: it is not a text file; keys and certificates must be PEM; convert a .p12 file \
+            "{path} cannot be read: it is not UTF-8 text; keys and certificates must be PEM; convert a .p12 file \
              with openssl pkcs12 -nodes -in OLD -out NEW"
         );
     }
@@ -144,7 +144,7 @@ mod tests {
         std::fs::write(&path, b"\x30\x82\xff\xfe").unwrap();
         let binary_file_error = CA_SETTING.resolve(None, Some(&path)).unwrap_err();
         assert!(
-            binary_file_error.problem.contains("it is not a text file; keys and certificates must be PEM"),
+            binary_file_error.problem.contains("it is not UTF-8 text; keys and certificates must be PEM"),
             "{binary_file_error}"
         );
     }

@@ -37,7 +37,7 @@ const INVALID_PROVIDERS: &[(&str, &str, &str)] = &[
     (
         APNS_WITH_CERTIFICATE,
         "certificate_file = {binary}",
-        "binary cannot be read: it is not a text file; keys and certificates must be PEM",
+        "binary cannot be read: it is not UTF-8 text; keys and certificates must be PEM",
     ),
     (FCM_BASE_CONFIG, "", "p.service_account_file: is missing; expected the JSON key of a service account"),
     (

@@ -9,15 +9,10 @@ const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 /// Why bytes are not text. The message completes a sentence that begins with the file's name and "is", and never
 /// contains any of the bytes.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-pub enum DecodeError {
-    #[error("not UTF-8 (line {line}); save it as UTF-8")]
-    InvalidUtf8 { line: usize },
-    #[error("damaged UTF-16; save it as UTF-8")]
-    InvalidUtf16,
-    #[error("UTF-16 without a byte order mark; save it as UTF-8")]
-    UnmarkedUtf16,
-    #[error("UTF-32; save it as UTF-8")]
-    Utf32,
+#[error("not {encoding} (line {line}); save it as UTF-8")]
+pub struct DecodeError {
+    encoding: &'static str,
+    line: usize,
 }
 
 /// Decodes UTF-8, or UTF-16 that starts with a byte order mark. The mark is not part of the result.
@@ -25,33 +20,25 @@ pub enum DecodeError {
 /// # Errors
 /// [`DecodeError`].
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
-    match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Err(DecodeError::Utf32),
-        [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes).map(Cow::Owned),
-        [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes).map(Cow::Owned),
-        // ASCII in UTF-16 is also valid UTF-8, so it would otherwise be read with a NUL beside every character.
-        [1..=0xff, 0, 1..=0xff, 0, ..] | [0, 1..=0xff, 0, 1..=0xff, ..] => Err(DecodeError::UnmarkedUtf16),
-        _ => decode_utf8(strip_bom(bytes)).map(Cow::Borrowed),
+    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    if is_malformed || starts_with_nul(&text) {
+        let line = text.split([char::REPLACEMENT_CHARACTER, '\0']).next().unwrap_or_default().split('\n').count();
+        return Err(DecodeError { encoding: encoding.name(), line });
     }
+    Ok(text)
+}
+
+/// Whether the first or second character is NUL. UTF-32, and UTF-16 without a byte order mark, can decode without an
+/// error, but with a NUL beside every character.
+#[must_use]
+pub fn starts_with_nul(text: &str) -> bool {
+    text.chars().take(2).any(|character| character == '\0')
 }
 
 /// Removes a leading UTF-8 byte order mark.
 #[must_use]
 pub fn strip_bom(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(UTF8_BOM).unwrap_or(bytes)
-}
-
-fn decode_utf8(bytes: &[u8]) -> Result<&str, DecodeError> {
-    std::str::from_utf8(bytes).map_err(|error| DecodeError::InvalidUtf8 {
-        line: bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count(),
-    })
-}
-
-fn decode_utf16(bytes: &[u8], to_code_unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
-    let (pairs, []) = bytes.as_chunks::<2>() else { return Err(DecodeError::InvalidUtf16) };
-    char::decode_utf16(pairs.iter().copied().map(to_code_unit))
-        .collect::<Result<_, _>>()
-        .map_err(|_| DecodeError::InvalidUtf16)
 }
 
 #[cfg(test)]
@@ -61,17 +48,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_error_identifies_an_unsupported_or_damaged_encoding() {
-        for (bytes, error) in [
-            (&b"one\ntwo\ncaf\xe9"[..], DecodeError::InvalidUtf8 { line: 3 }),
-            (b"\xff\xfea\0b", DecodeError::InvalidUtf16),
-            (b"\xff\xfe\x00\xd8", DecodeError::InvalidUtf16),
-            (b"a\0b\0", DecodeError::UnmarkedUtf16),
-            (b"\0a\0b", DecodeError::UnmarkedUtf16),
-            (b"\xff\xfe\0\0a\0\0\0", DecodeError::Utf32),
-            (b"\0\0\xfe\xff\0\0\0a", DecodeError::Utf32),
+    fn an_unsupported_or_damaged_encoding_is_rejected_with_its_line() {
+        for (bytes, encoding, line) in [
+            (&b"one\ntwo\ncaf\xe9"[..], "UTF-8", 3),
+            (b"\xff\xfe\n\0b", "UTF-16LE", 2),
+            (b"\xff\xfe\x00\xd8", "UTF-16LE", 1),
+            (b"a\0b\0", "UTF-8", 1),
+            (b"\0a\0b", "UTF-8", 1),
+            (b"\xff\xfe\0\0a\0\0\0", "UTF-16LE", 1),
+            (b"\0\0\xfe\xff\0\0\0a", "UTF-8", 1),
         ] {
-            assert_eq!(decode(bytes), Err(error), "{bytes:?}");
+            assert_eq!(decode(bytes), Err(DecodeError { encoding, line }), "{bytes:?}");
         }
     }
 

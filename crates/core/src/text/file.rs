@@ -6,9 +6,8 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use rustix::fs::OFlags;
-use thiserror::Error;
 
-use super::{DecodeError, decode};
+use super::decode;
 
 /// A size limit that is enough for a configuration, a key, a password or a certificate bundle.
 pub const MAX_SMALL_FILE_BYTES: u64 = 1024 * 1024;
@@ -18,28 +17,11 @@ pub const MAX_SMALL_FILE_BYTES: u64 = 1024 * 1024;
 ///
 /// # Errors
 /// The file cannot be read, is too large, or is not a regular file (a pipe would block, and `/dev/zero` never ends).
-/// [`io::ErrorKind::InvalidData`] if it is not text; see also [`is_binary`].
+/// [`io::ErrorKind::InvalidData`] if it is not text.
 pub fn read(path: &Path, max_bytes: u64) -> io::Result<String> {
     let bytes = read_bytes(path, max_bytes)?;
-    // DER, the binary form of keys and certificates, starts with a SEQUENCE tag (0x30) and a long-form length.
-    let looks_binary = || matches!(bytes[..], [0x30, 0x80..=0x84, ..]) || bytes.contains(&0);
-    match decode(&bytes) {
-        Ok(text) => Ok(text.into_owned()),
-        Err(DecodeError::InvalidUtf8 { .. }) if looks_binary() => {
-            Err(io::Error::new(io::ErrorKind::InvalidData, BinaryFileError))
-        }
-        Err(error) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("it is {error}"))),
-    }
-}
-
-#[derive(Debug, Error)]
-#[error("it is not a text file")]
-struct BinaryFileError;
-
-/// Whether [`read`] failed because the file is binary, rather than text in an unsupported encoding.
-#[must_use]
-pub fn is_binary(error: &io::Error) -> bool {
-    error.get_ref().is_some_and(|inner| inner.is::<BinaryFileError>())
+    let text = decode(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("it is {error}")))?;
+    Ok(text.into_owned())
 }
 
 /// Removes the white space around a token, key or certificate and around each of its lines. Also removes the byte order
@@ -81,17 +63,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_with_a_bom_are_decoded_and_other_encodings_get_a_specific_error() {
+    fn files_with_a_bom_are_decoded_and_other_encodings_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let read_back = |bytes: &[u8]| {
             std::fs::write(dir.path().join("file"), bytes).unwrap();
-            read(&dir.path().join("file"), 100).map_err(|error| (error.to_string(), is_binary(&error)))
+            read(&dir.path().join("file"), 100).map_err(|error| error.to_string())
         };
         for file_bytes in [&b"\xef\xbb\xbfpw\n"[..], b"\xff\xfep\0w\0\n\0", b"\xfe\xff\0p\0w\0\n"] {
             assert_eq!(read_back(file_bytes), Ok("pw\n".to_owned()));
         }
-        assert_eq!(read_back(b"caf\xe9"), Err(("it is not UTF-8 (line 1); save it as UTF-8".to_owned(), false)));
-        assert_eq!(read_back(b"\x30\x82\x01\x22"), Err(("it is not a text file".to_owned(), true)));
+        assert_eq!(read_back(b"caf\xe9"), Err("it is not UTF-8 (line 1); save it as UTF-8".to_owned()));
     }
 
     #[test]

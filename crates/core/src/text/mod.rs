@@ -11,4 +11,4 @@ pub mod suggestions;
 
 pub use accents::without_accents;
 pub use belfry_domain::duration;
-pub use bom::{DecodeError, decode, strip_bom};
+pub use bom::{DecodeError, decode, starts_with_nul, strip_bom};
