@@ -58,6 +58,7 @@ impl FromStr for ConfigDuration {
             return Err(ParseDurationError);
         }
         // Terms may repeat and come in any order (`30m1h`), which jiff rejects, so each is parsed on its own.
+        // humantime takes any order, but not `1.333h` or `1500 milliseconds`, which stored workflows may contain.
         let mut terms =
             text.as_bytes().chunk_by(|left, right| !left.is_ascii_alphabetic() || right.is_ascii_alphabetic());
         let total_ms = terms.try_fold(0_u64, |total_ms, term| {
@@ -137,6 +138,8 @@ mod tests {
             ("007s", 7_000),
             ("5 s", 5_000),
             ("1.5h", 5_400_000),
+            ("1.333h", 4_798_800),
+            ("1500 milliseconds", 1_500),
             ("2 days 1 second", 172_801_000),
             ("99999999d", 8_639_999_913_600_000),
             ("18446744073709551615ms", u64::MAX),
