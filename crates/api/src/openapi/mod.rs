@@ -85,7 +85,7 @@ fn finalize(document: &mut OpenApi) {
     }
     for (name, schema) in &mut components.schemas {
         if let RefOr::T(schema) = schema {
-            pages::finalize(name, schema);
+            pages::merge_next_page(schema);
         }
     }
 }
