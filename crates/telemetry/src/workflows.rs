@@ -31,8 +31,6 @@ impl WorkflowMetrics {
         registry.register("workflow_triggers", "Workflow triggers, by result", metrics.triggers.clone());
         let help = "Topics that had no subscribers when a trigger named them";
         registry.register("workflow_empty_topics", help, metrics.empty_topics.clone());
-        let help = "Always zero, because large triggers are no longer throttled";
-        registry.register("workflow_throttled_steps", help, Counter::<u64>::default());
         let help = "Time for which the oldest due trigger, run or batch has waited for a worker, by tier";
         registry.register("workflow_lag_seconds", help, metrics.lag.clone());
         for tier in Tier::ALL {
