@@ -81,8 +81,8 @@ export interface WhatsAppPayload {
 
 export type Message =
   | Email
-  | { kind: "sms" | "chat"; text: string; from?: string; blocks?: string; whatsapp?: string }
-  | { kind: "push" | "inbox"; payload: string }
+  | { kind: "sms" | "chat"; text: string; from?: string; blocks?: string }
+  | { kind: "push" | "inbox" | "whatsapp"; payload: string }
   | { kind: "webhook"; body: string };
 
 export interface ChannelPreview {

@@ -13,8 +13,6 @@
     payload?: string;
     /** The JSON of a chat message's Slack layout. */
     blocks?: string;
-    /** The JSON of a WhatsApp message in the outbox or a preview. */
-    whatsapp?: string;
     segments?: number;
     body?: string;
   }
@@ -66,7 +64,6 @@
       <Disclosure label="Plain text"><pre>{message.text}</pre></Disclosure>
     {:else}<pre>{message.text}</pre>{/if}
   {:else if message.kind === "whatsapp" && message.payload}<WhatsAppMessage payload={message.payload} />
-  {:else if message.whatsapp}<WhatsAppMessage payload={message.whatsapp} />
   {:else if message.blocks}<SlackMessage blocks={message.blocks} text={message.text} />
   {:else if message.payload}
     {const { title, body } = $derived(bannerOf(message.payload))}

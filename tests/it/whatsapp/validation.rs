@@ -88,8 +88,7 @@ fn a_template_is_validated_previewed_and_sent_unless_turned_off() {
     assert_refused(&server, &with_data(json!({"code": null})), "/template", "is null");
 
     let data = json!({"code": "1\"2"});
-    let expected =
-        json!({"kind": "chat", "text": "1\"2", "whatsapp": r#"{"template":"login","language":"en","code":"1\"2"}"#});
+    let expected = json!({"kind": "whatsapp", "payload": r#"{"template":"login","language":"en","code":"1\"2"}"#});
     let preview = server.post("/v1/templates/code/preview", "preview", &json!({"channel": "whatsapp", "data": data}));
     assert_eq!(preview["messages"][0]["message"], expected, "{preview}");
     server.wait_until_terminal(&server.send("sent", &with_data(data)));

@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::Uri;
-use belfry_core::message::whatsapp::WhatsAppMessage;
 use belfry_core::message::{Attachment, EmailMessage, Mailbox, RenderedContent};
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::deliveries::Owner;
@@ -93,13 +92,13 @@ pub enum MessageView {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         blocks: Option<String>,
-        /// A WhatsApp message, as JSON text in the format of `content.whatsapp`. `text` is then its free text, or the
-        /// values of its template, one on each line.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        whatsapp: Option<String>,
     },
     Inbox {
+        payload: String,
+    },
+    #[serde(rename = "whatsapp")]
+    WhatsApp {
+        /// JSON text in the format of `content.whatsapp`.
         payload: String,
     },
 }
@@ -416,23 +415,10 @@ impl From<RenderedContent> for MessageView {
             RenderedContent::Sms { text, from } => Self::Sms { text, from },
             RenderedContent::Push { payload, .. } => Self::Push { payload },
             RenderedContent::Webhook { body } => Self::Webhook { body },
-            RenderedContent::Chat { text, blocks } => Self::Chat { text, blocks, whatsapp: None },
+            RenderedContent::Chat { text, blocks } => Self::Chat { text, blocks },
             RenderedContent::Inbox { payload, .. } => Self::Inbox { payload },
-            // Released Python clients cannot read a page with a `kind` that they do not know.
-            RenderedContent::WhatsApp { payload } => {
-                Self::Chat { text: whatsapp_text(&payload), blocks: None, whatsapp: Some(payload) }
-            }
+            RenderedContent::WhatsApp { payload } => Self::WhatsApp { payload },
         }
-    }
-}
-
-fn whatsapp_text(payload: &str) -> String {
-    match WhatsAppMessage::parse(payload) {
-        Ok(WhatsAppMessage::Text(text)) => text,
-        Ok(WhatsAppMessage::Template(template)) => {
-            Vec::from_iter(template.parameters.into_iter().map(|parameter| parameter.text)).join("\n")
-        }
-        Err(_) => String::new(),
     }
 }
 

@@ -46,8 +46,8 @@
     <EmailPreview email={message} />
   {:else if message}
     <div class="device-area">
-      {#if message.kind === "chat" && message.whatsapp}
-        <div class="device"><WhatsAppMessage payload={message.whatsapp} /></div>
+      {#if message.kind === "whatsapp"}
+        <div class="device"><WhatsAppMessage payload={message.payload} /></div>
       {:else if message.kind === "chat" && message.blocks}<SlackMessage blocks={message.blocks} text={message.text} />
       {:else if "payload" in message}
         {const banner = $derived(bannerOf(shown))}

@@ -28,7 +28,7 @@
   function titleOf({ previews, template }: PlayedMessage): string {
     const message = previews.find(({ message }) => message)?.message;
     if (message?.kind === "email") return message.subject;
-    if (message?.kind === "chat" && message.whatsapp) return JSON.parse(message.whatsapp).text ?? template;
+    if (message?.kind === "whatsapp") return JSON.parse(message.payload).text ?? template;
     return (message && "text" in message ? message.text : bannerOf(previews).title) ?? template;
   }
 
