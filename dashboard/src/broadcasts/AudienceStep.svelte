@@ -48,7 +48,9 @@
   const consent = $derived((isFile && upload?.consent) || []);
   const openQuestions = $derived(consent.filter(({ undecided }) => undecided).length);
   const isUndecided = $derived(openQuestions > 0 || !!upload?.warnings?.some(({ option }) => option));
-  const cannotSubmit = $derived(isFile ? !draft.file || (!needsCheck && isUndecided) : lacksRules);
+  const cannotSubmit = $derived(
+    isFile ? !draft.file || draft.lacksEncoding || (!needsCheck && isUndecided) : lacksRules,
+  );
 
   function chooseFile(file: File) {
     draft.chooseFile(file);

@@ -6,6 +6,7 @@
   import Select from "../ui/Select.svelte";
   import ColumnMapping from "./ColumnMapping.svelte";
   import type { Draft } from "./draft.svelte";
+  import EncodingQuestion from "./EncodingQuestion.svelte";
   import FileOptions from "./FileOptions.svelte";
   import { FIELDS } from "./mapping";
 
@@ -30,6 +31,9 @@
   busy={draft.isUploading}
   {onchoose}
 />
+{#if draft.file && draft.rejectedEncoding !== undefined}
+  <EncodingQuestion file={draft.file} rejected={draft.rejectedEncoding} bind:encoding={draft.options.encoding} />
+{/if}
 {#if draft.lacksHeader}
   <Callout tone="warning">{headerProblem}</Callout>
   <div class="field-grid">

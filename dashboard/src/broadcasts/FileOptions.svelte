@@ -17,7 +17,6 @@
     <Field label="Country of phone numbers" placeholder="Such as SE" maxlength={2} bind:value={options.country} />
     <SelectField label="Dates" options={DATE_ORDERS} bind:value={options.date_order} />
     <SelectField label="Decimal mark" options={DECIMALS} bind:value={options.decimal} />
-    <Field label="Encoding" placeholder="Detect" bind:value={options.encoding} />
     <Field label="Excel sheet" placeholder="The first" bind:value={options.sheet} />
   </div>
 </Disclosure>

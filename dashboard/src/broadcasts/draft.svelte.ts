@@ -3,6 +3,7 @@ import { selectRecipients, uploadAudience, type Broadcast, type ConsentEffect, t
 import { toApiError, type ApiError } from "../api/errors";
 import { router } from "../shell/router.svelte";
 import { session } from "../shell/session.svelte";
+import { needsEncoding } from "./encodings";
 import { emptyOptions } from "./file-options";
 import { emptyForm, type BroadcastForm } from "./form";
 import { preparing } from "./labels";
@@ -38,6 +39,8 @@ export class Draft {
   condition = $state("");
   file = $state.raw<File>();
   options = $state(emptyOptions());
+  /** Set once the server could not read the file as text: the encoding that it last tried, or "" for UTF-8. */
+  rejectedEncoding = $state<string>();
   rowChoices = $state(emptyRowChoices());
   columns = $state<MappedColumn[]>([]);
   /** What the user has decided about the file's consent values, by key. */
@@ -83,6 +86,11 @@ export class Draft {
     return !!this.upload && this.#uploadedWith === this.#settings;
   }
 
+  /** Whether the user has yet to choose an encoding that may fit the file. */
+  get lacksEncoding(): boolean {
+    return this.rejectedEncoding !== undefined && ["", this.rejectedEncoding].includes(this.options.encoding);
+  }
+
   /** If no column is recognised, the server lists none, so the user has to name one. */
   get lacksHeader(): boolean {
     return !this.upload && !!this.error?.errors?.some(({ pointer }) => pointer === "/header");
@@ -90,6 +98,7 @@ export class Draft {
 
   chooseFile(file: File): void {
     [this.file, this.columns, this.options, this.upload] = [file, [], emptyOptions(), undefined];
+    this.rejectedEncoding = undefined;
     this.answers = {};
     this.rowChoices = emptyRowChoices();
   }
@@ -111,6 +120,7 @@ export class Draft {
     if (this.isUploading || (source === "file" && !file)) return false;
     const options = { why: preparing(name), owner: this.#owner };
     const settings = this.#settings;
+    const { encoding } = this.options;
     [this.isUploading, this.error] = [true, undefined];
     try {
       if (source === "file" && file) {
@@ -123,13 +133,15 @@ export class Draft {
         this.upload = await selectRecipients(id, filter, options);
       }
       this.#uploadedWith = settings;
-    } catch (error) {
-      this.error = toApiError(error);
+    } catch (cause) {
+      const error = toApiError(cause);
+      if (file && (await needsEncoding(file, error))) this.rejectedEncoding = encoding;
+      else this.error = error;
       // Another sheet or encoding may lack the columns that were answered.
-      if (this.error.errors?.some(({ pointer }) => pointer === "/header")) this.answers = {};
+      if (error.errors?.some(({ pointer }) => pointer === "/header")) this.answers = {};
     }
     this.isUploading = false;
-    return !this.error;
+    return !this.error && !(source === "file" && this.lacksEncoding);
   }
 }
 

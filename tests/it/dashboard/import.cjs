@@ -15,7 +15,7 @@ require("./stage.cjs")(async (stage) => {
   const field = (label) => page.getByLabel(label, { exact: true });
   await open("recipients");
   await click("Import");
-  const file = { name: "people.csv", mimeType: "text/csv", buffer: Buffer.from(ROWS.join("\r\n"), "latin1") };
+  const file = { name: "people.csv", mimeType: "text/csv", buffer: Buffer.from(ROWS.join("\r\n")) };
   await page.getByLabel("File of recipients").setInputFiles(file);
   await sees("Each recipient needs the ID");
   await checkScreen(stage, "import-without-ids");

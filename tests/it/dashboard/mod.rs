@@ -134,6 +134,11 @@ fn a_file_of_recipients_is_imported_after_its_questions_are_answered() {
 }
 
 #[test]
+fn a_file_that_is_not_utf_8_is_read_in_the_encoding_chosen_from_a_preview() {
+    run_browser_script("encodings", "sqlite");
+}
+
+#[test]
 fn funnels_and_promotions_are_shown() {
     run_browser_script("engagement", "sqlite");
 }

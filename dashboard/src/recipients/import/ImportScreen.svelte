@@ -1,6 +1,7 @@
 <!-- Imports a file of profiles: the file, the questions about it, and the report. -->
 <script lang="ts">
   import { importFile, type ImportResult } from "../../api/imports";
+  import EncodingQuestion from "../../broadcasts/EncodingQuestion.svelte";
   import { link } from "../../shell/router.svelte";
   import Button from "../../ui/Button.svelte";
   import Card from "../../ui/Card.svelte";
@@ -60,6 +61,9 @@
       busy={draft?.isChecking}
       onchoose={chooseFile}
     />
+    {#if draft?.rejectedEncoding !== undefined}
+      <EncodingQuestion file={draft.file} rejected={draft.rejectedEncoding} bind:encoding={draft.options.encoding} />
+    {/if}
   </Card>
   {#if draft}
     <ImportQuestions bind:draft />
@@ -71,7 +75,7 @@
         type="submit"
         variant="primary"
         busy={draft.isChecking}
-        disabled={draft.isChecked && (hasOpenQuestions || !draft.check?.rows)}
+        disabled={draft.lacksEncoding || (draft.isChecked && (hasOpenQuestions || !draft.check?.rows))}
       >
         {draft.isChecked ? `Import ${plural(draft.check?.rows ?? 0, "row")}` : "Apply and check"}
       </Button>

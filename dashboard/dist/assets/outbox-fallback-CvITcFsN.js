@@ -1,1 +1,0 @@
-import{Qt as e,Vt as t}from"./Overview-3y2Zj9OV.js";var n=`Refuse live messages for channels without a provider`,r=e=>e?`are refused`:`go to the outbox and reach nobody`,i=t=>r(!e(t)),a=(e,n)=>t(e,{value:!n},`Saved. Live messages for a channel without a provider ${r(n)}.`);export{a as n,i as r,n as t};
