@@ -66,7 +66,6 @@ pub struct Cancellation {
     /// These deliveries were already in a terminal state.
     pub ended: Vec<String>,
     /// The dead letters among `ended`. No redrive will send them.
-    #[serde(default)]
     pub dead_letters: Vec<String>,
 }
 

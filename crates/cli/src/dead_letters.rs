@@ -134,13 +134,12 @@ async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> any
         json_cells(dead_letter, &["id", "since", origin, "event_id", "reason"])
     };
     listing.print(context, "dead letters", &["id", "since", "source/channel", "event", "reason"], to_row)?;
-    if context.output.format == Format::Table && has_failed_runs(client).await {
+    if context.output.format == Format::Table && has_failed_runs(client).await? {
         print("Workflow runs have failed; list them with `belfry workflows runs --failed`.\n")?;
     }
     Ok(())
 }
 
-/// Whether there are failed workflow runs. Returns false on any error, because older servers do not have the route.
-async fn has_failed_runs(client: &Client) -> bool {
-    client.get("/v1/failed-runs?limit=1").await.is_ok_and(|response| response.body["data"][0].is_object())
+async fn has_failed_runs(client: &Client) -> anyhow::Result<bool> {
+    Ok(client.get("/v1/failed-runs?limit=1").await?.error_for_status()?.body["data"][0].is_object())
 }

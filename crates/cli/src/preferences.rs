@@ -127,12 +127,10 @@ struct PreferencesResponse {
     recipient: String,
     every: BTreeMap<String, bool>,
     categories: BTreeMap<String, BTreeMap<String, bool>>,
-    #[serde(default)]
     row_only: BTreeMap<String, BTreeMap<String, Value>>,
     changed_at: Option<String>,
     changed_by: Option<String>,
     effective_quiet_hours: Option<QuietHours>,
-    #[serde(default)]
     workspaces: Vec<String>,
     effective: Vec<EffectivePreference>,
 }
@@ -143,7 +141,6 @@ struct EffectivePreference {
     required: bool,
     class: Option<String>,
     frequency: Option<String>,
-    #[serde(default)]
     suppressions: Vec<BlockingSuppression>,
     channels: BTreeMap<String, bool>,
 }
@@ -180,7 +177,7 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
         }
         PreferencesCommand::Show(_) => {
             let response = get().await?;
-            super::recipients::block::mention_block(&client, recipient).await;
+            super::recipients::block::mention_block(&client, recipient).await?;
             response.print(context, "preferences", to_text)
         }
         PreferencesCommand::Set(args) => {

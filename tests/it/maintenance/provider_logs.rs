@@ -93,14 +93,7 @@ fn run_comparison(records: Vec<NotificationRecord>, files: &[(&str, &[u8])]) -> 
     let logged_messages = logs.read(ACCEPTED_AT.minus(HOUR * 4), now, &mut |_, _| true).unwrap();
     let owners = vec![("acme".into(), "live".into())];
     let longest_expiry = HOUR * 72;
-    let scope = ReconcileScope {
-        owners,
-        is_owner_list_truncated: false,
-        providers: Vec::new(),
-        longest_expiry,
-        retained_since: UnixMs(0),
-        now,
-    };
+    let scope = ReconcileScope { owners, providers: Vec::new(), longest_expiry, retained_since: UnixMs(0), now };
     let comparison = Comparison::new(ReconcileReport::empty(period, to_timestamp(now), "test"), logged_messages);
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(comparison.run(&FixedRecords(records), &scope, HOUR, &mut |_| {})).unwrap()

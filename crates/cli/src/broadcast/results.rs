@@ -27,7 +27,7 @@ pub(super) async fn print_with_results(
     let results = count_results(client, &broadcast.id, counts_all, &mut progress).await;
     progress.finish();
     match (results, context.output.format) {
-        // An older server lacks the route, and the history database may be unavailable.
+        // The history database may be unavailable.
         (Err(error), _) => {
             eprintln!("warning: the messages could not be counted: {error}");
             return print_broadcast(context, response);

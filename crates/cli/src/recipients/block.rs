@@ -28,13 +28,13 @@ fn describe(id: &str, block: &BlockView) -> String {
     format!("{id} is blocked since {since}, and gets no message of any class.\n{reason}")
 }
 
-/// Mentions the recipient's block on stderr, if there is one. A failed read is ignored, because an older server has no
-/// such route.
-pub(crate) async fn mention_block(client: &Client, id: &str) {
-    let block = client.get(&path(id)).await.ok().and_then(|response| response.parse::<BlockView>("a block").ok());
-    if let Some(block) = block.filter(|block| block.blocked) {
+/// Mentions the recipient's block on stderr, if there is one.
+pub(crate) async fn mention_block(client: &Client, id: &str) -> anyhow::Result<()> {
+    let block: BlockView = client.get(&path(id)).await?.error_for_status()?.parse("a block")?;
+    if block.blocked {
         eprint!("{}", describe(id, &block));
     }
+    Ok(())
 }
 
 impl BlockArgs {

@@ -75,7 +75,7 @@ pub async fn run(context: &CommandContext, command: &RecipientsCommand) -> anyho
         RecipientsCommand::Show { recipient, server } => {
             let client = connect(server)?;
             let response = client.get(&format!("/v1/recipients/{}", path_segment(recipient))).await?;
-            block::mention_block(&client, recipient).await;
+            block::mention_block(&client, recipient).await?;
             print_json(&response.error_for_status()?.body)?;
             Ok(Exit::Ok)
         }

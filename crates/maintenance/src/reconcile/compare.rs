@@ -22,13 +22,9 @@ const MAX_IDS_PER_FINDING: usize = 8;
 pub struct ReconcileScope {
     /// Pairs of tenant and environment.
     pub owners: Vec<(String, String)>,
-    /// Whether `owners` may be incomplete. Only older servers set it.
-    #[serde(rename = "cut")]
-    pub is_owner_list_truncated: bool,
     pub providers: Vec<String>,
     /// The longest expiry of any class. For this long after it was accepted, a send may still be attempted or get
     /// stuck.
-    #[serde(default)]
     pub longest_expiry: Duration,
     /// Records that ended before this time may have been purged.
     #[serde(rename = "kept_since")]
@@ -252,11 +248,6 @@ impl Comparison {
                 "Records that ended before {since:.0} may have been purged, so their effects may appear to have no \
                  intent."
             ));
-        }
-        if scope.is_owner_list_truncated {
-            notes.push(
-                "Tenants are discovered from the first 1,000 API keys; tenants of later keys were not checked.".into(),
-            );
         }
         notes
     }

@@ -60,7 +60,6 @@ impl ReconcileStore {
     pub async fn scope(&self) -> Result<ReconcileScope> {
         let (key_owners, policy, now) = (self.api_keys.list_owners().await?, (self.policy)(), self.clock.now());
         Ok(ReconcileScope {
-            is_owner_list_truncated: false,
             owners: policy.owners(key_owners).into_iter().collect(),
             longest_expiry: policy.classes.values().map(|class| class.expiry).max().unwrap_or_default(),
             providers: policy.providers.keys().cloned().collect(),
