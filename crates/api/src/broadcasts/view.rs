@@ -307,7 +307,6 @@ pub struct PreviewView {
     /// Rows that were accepted earlier, or that have the same id as another row on this page.
     pub repeats: u64,
     /// Those of `repeats` whose values differ from the earlier row's. They would be reported as not sent.
-    #[serde(default)]
     pub conflicting: u64,
     /// Rows with no address to send to.
     pub no_address: u64,
@@ -326,7 +325,6 @@ pub struct PreviewView {
     #[schema(nullable = false)]
     pub sms_segments: Option<u64>,
     /// `sendable` rows whose message would show a gap, because the template prints an empty cell without a fallback.
-    #[serde(default)]
     pub gaps: u64,
     /// The first rows with a gap on this page.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -90,7 +90,6 @@ struct DeadEvent {
     #[schema(required = false, nullable = false)]
     body_base64: Option<String>,
     /// Up to 8 KiB of headers. The longest are left out.
-    #[schema(required = false)]
     headers: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]

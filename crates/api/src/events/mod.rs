@@ -39,13 +39,10 @@ pub(crate) struct SourceView {
     #[schema(required = false, nullable = false)]
     trouble: Option<String>,
     /// The routes that apply to this source.
-    #[schema(required = false)]
     routes: Vec<RouteView>,
     /// The number of events with each outcome, such as `accepted` or `unrouted`, that this node has read since it started.
-    #[schema(required = false)]
     outcomes: BTreeMap<String, u64>,
     /// The latest 20 types for which this node found no route, newest first.
-    #[schema(required = false)]
     unrouted_types: Vec<UnroutedTypeView>,
 }
 

@@ -61,7 +61,6 @@ pub struct InboxMessage {
     pub notification: String,
     pub class: String,
     /// The message's category, or else its class.
-    #[schema(required = false)]
     pub category: String,
     /// `default` for a message without a brand. Absent if the brand is unknown, as for messages from version 0.2.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -65,8 +65,6 @@ pub struct CancellationPage {
     /// Deliveries that had already ended in another state.
     pub ended: u32,
     /// Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
-    #[serde(default)]
-    #[schema(required = false)]
     pub dead_letters: u32,
     /// Of `cancelled` and `ended`, the deliveries that may have reached someone: a provider accepted an attempt, an
     /// attempt's outcome is unknown, or the delivery is part of a digest that was or is being sent.

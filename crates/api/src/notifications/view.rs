@@ -317,8 +317,6 @@ pub struct Cancellation {
     /// Deliveries that had already ended.
     pub ended: Vec<String>,
     /// Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
-    #[serde(default)]
-    #[schema(required = false)]
     pub dead_letters: Vec<String>,
 }
 

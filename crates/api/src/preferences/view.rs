@@ -101,7 +101,6 @@ pub struct EffectiveView {
     /// Whether the class cannot be turned off.
     pub required: bool,
     /// Whether a settings page should list it: false for a class that the tenant does not send without a category.
-    #[schema(required = false)]
     pub in_use: bool,
     /// False if the recipient has refused the whole class. Absent for a category, for a required class, and in a
     /// workspace that inherits the refusal.

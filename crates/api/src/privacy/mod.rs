@@ -96,7 +96,6 @@ pub struct Erasure {
     pub dead_letters: u32,
     pub outbox_messages: u32,
     /// Replies that a sink had yet to confirm.
-    #[schema(required = false)]
     pub replies: u32,
     /// Suppressions that remain in effect but no longer show a masked address or a note.
     pub suppressions_kept: u32,

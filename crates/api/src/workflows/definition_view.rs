@@ -53,7 +53,6 @@ pub struct WorkflowView {
 pub struct WorkflowList {
     pub data: Vec<WorkflowView>,
     /// The drafts, including those of workflows that were never published.
-    #[serde(default)]
     pub drafts: Vec<WorkflowDraftSummary>,
 }
 
