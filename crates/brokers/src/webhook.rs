@@ -33,13 +33,7 @@ pub(super) fn parse_signing_keys(config: &TransportConfig) -> Result<Vec<Signing
     };
     let key_file_text = config.credentials().ok_or(("url", missing_key_message))?;
     let parse_key = |line: &str| line.parse::<SigningKey>().map_err(|requirement| ("credentials_file", requirement));
-    // Only the first four lines must be valid keys. Earlier releases ignored later lines, so invalid ones are skipped.
-    key_file_text
-        .lines()
-        .take(4)
-        .map(parse_key)
-        .chain(key_file_text.lines().skip(4).map(parse_key).filter(Result::is_ok))
-        .collect()
+    key_file_text.lines().map(parse_key).collect()
 }
 
 pub(super) struct WebhookSink {
@@ -109,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_keys_are_loaded_and_invalid_lines_after_the_fourth_are_skipped() {
+    fn every_line_must_be_a_key() {
         let count_keys = |text: String| {
             let url = "https://example.com/events".into();
             let config = TransportConfig { url, credentials: Some(text.into()), ..TransportConfig::default() };
@@ -117,7 +111,7 @@ mod tests {
         };
         let key = format!("whsec_{}\n", "A".repeat(32));
         assert_eq!(count_keys(key.repeat(6)), Ok(6));
-        assert_eq!(count_keys(format!("{}a note\n{key}", key.repeat(4))), Ok(5));
+        assert_eq!(count_keys(format!("{}a note\n{key}", key.repeat(4))), Err("credentials_file"));
         assert_eq!(count_keys(format!("{key}a note\n")), Err("credentials_file"));
     }
 }
