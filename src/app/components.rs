@@ -317,7 +317,7 @@ impl AppComponents {
             policy: Arc::new(move || policy.borrow().clone()),
             node: self.node_name.clone(),
         };
-        self.supervisor.spawn("walker", deps, fan_out::run);
+        self.supervisor.spawn("broadcasts", deps, fan_out::run);
     }
 
     fn rate_limit_getter(&self) -> CurrentRateLimit {

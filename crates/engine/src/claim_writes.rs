@@ -22,7 +22,7 @@ impl ClaimWrite {
     const fn operation(&self) -> &'static str {
         match self {
             Self::Settle(_) => "settle",
-            Self::Mark(_) => "spend",
+            Self::Mark(_) => "mark_attempted",
         }
     }
 }
@@ -41,7 +41,7 @@ pub(super) struct ClaimWriterLoops {
 impl ClaimWriterLoops {
     pub(super) fn start(self, supervisor: &Supervisor) {
         supervisor.spawn("settle batches", self.settles, BatchLoop::run);
-        supervisor.spawn("spend batches", self.marks, BatchLoop::run);
+        supervisor.spawn("mark batches", self.marks, BatchLoop::run);
     }
 }
 

@@ -111,7 +111,7 @@ pub(super) fn load<'a>(
         }
         let new_zones = zones::load_new(&*recipients, zone_queries, &mut consents).await;
         if let Some(error) = last_error {
-            telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
+            telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "consent", error });
         }
         Arc::new(BatchConsent { consents, removals, new_zones })
     };

@@ -21,7 +21,7 @@ pub(super) async fn rejoin_slot(engine: &EngineState, claim: &Claim, slot: Diges
     match engine.deps.digests.rejoin_digest_slot(due_slot, claim.delivery.id).await {
         Ok(()) => DeliveryEvent::JoinedDigestSlot(slot),
         Err(error) => {
-            engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "gatherings", error });
+            engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "digests", error });
             engine.defer_for(SLOT_RETRY_DELAY, DeferReason::Gathering)
         }
     }

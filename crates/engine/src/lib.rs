@@ -361,12 +361,12 @@ impl Engine {
 
 impl EngineState {
     fn start_worker_tasks(self: &Arc<Self>, receipts: mpsc::Receiver<Receipt>) {
-        self.spawn_supervised("pacer", rate_limiter::run);
+        self.spawn_supervised("rate limiter", rate_limiter::run);
         self.spawn_supervised("claimer", claimer::run);
         self.spawn_supervised("accepted claims", accept_offers::start_attempts);
         self.spawn_supervised("unanswered offers", unanswered_offers::run);
         self.spawn_supervised("renewer", renewer::run);
-        self.spawn_supervised("sparing", token_restore::run);
+        self.spawn_supervised("token restore", token_restore::run);
         let receiver = Arc::new(tokio::sync::Mutex::new(receipts));
         self.spawn_supervised("receipts", move |state, context| receipts::run(state, receiver.clone(), context));
     }

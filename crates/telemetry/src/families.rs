@@ -43,7 +43,7 @@ families! {
     plain intents: CounterFamily<1> = Family::default(), "intents_accepted", "New intents accepted and durably stored";
     plain planned_deliveries: CounterFamily<1> = Family::default(), "deliveries_planned", "Deliveries planned for new intents";
     plain claimed_at_accept: Counter = Counter::default(), "deliveries_claimed_at_accept", "Deliveries that the accepting node claimed at once, without queueing them";
-    plain digest_items: CounterFamily<1> = Family::default(), "items_gathered", "Notifications sent as part of a digest";
+    plain digest_items: CounterFamily<1> = Family::default(), "digest_items", "Notifications sent as part of a digest";
     plain duplicates: CounterFamily<1> = Family::default(), "repeats", "Duplicates detected, by hop";
     timed duplicate_age: HistogramFamily<1> = Family::new_with_constructor(age_histogram), "repeat_age", "Time between the original request and its duplicate", Unit::Seconds;
     plain duplicate_window_fraction: HistogramFamily<1> = Family::new_with_constructor(window_fraction_histogram), "repeat_age_of_window", "Time between the original request and its duplicate, as a fraction of the deduplication window";
@@ -54,7 +54,7 @@ families! {
     timed attempt_duration: HistogramFamily<2> = Family::new_with_constructor(call_duration_histogram), "attempt_duration", "Duration of provider calls", Unit::Seconds;
     plain resends: CounterFamily<2> = Family::default(), "resends", "Provider calls retried after an unknown outcome";
     plain failovers: CounterFamily<2> = Family::default(), "failovers", "Deliveries that failed over to another provider";
-    plain deprioritized: Family<LabelSet<1>, Gauge> = Family::default(), "provider_lowered", "1 while a provider is deprioritized because it is slow";
+    plain deprioritized: Family<LabelSet<1>, Gauge> = Family::default(), "provider_deprioritized", "1 while a provider is deprioritized because it is slow";
     plain escalations: CounterFamily<2> = Family::default(), "escalations", "Deliveries started by escalation from an earlier channel";
     plain disabled_endpoints: CounterFamily<1> = Family::default(), "endpoints_disabled", "Webhook endpoints disabled because of their responses";
     plain code_checks: CounterFamily<1> = Family::default(), "code_checks", "Login code verifications, by result";
@@ -73,13 +73,13 @@ families! {
     plain circuit_open: Family<LabelSet<1>, Gauge> = Family::default(), "circuit_open", "1 while a provider's circuit is open";
     plain service_circuits: Family<LabelSet<2>, Gauge> = Family::default(), "service_circuits_open", "Open circuits for a provider's upstream services and for senders chosen by requests";
     plain tokens_refused: CounterFamily<2> = Family::default(), "tokens_refused", "Device tokens that providers rejected as unregistered or invalid";
-    plain tokens_restored: CounterFamily<1> = Family::default(), "tokens_spared", "Device tokens restored because most tokens were rejected at once";
-    plain bounces_ignored: CounterFamily<2> = Family::default(), "bounces_not_kept", "Bounces that did not create a suppression";
+    plain tokens_restored: CounterFamily<1> = Family::default(), "tokens_restored", "Device tokens restored because most tokens were rejected at once";
+    plain bounces_ignored: CounterFamily<2> = Family::default(), "bounces_ignored", "Bounces that did not create a suppression";
     plain bounces_lifted: CounterFamily<1> = Family::default(), "bounces_lifted", "Suppressions removed because most mailboxes were reported as nonexistent";
     plain mail_receipts: CounterFamily<2> = Family::default(), "mail_receipts", "Provider events and returned emails, by outcome";
     plain mailbox_unavailable: Family<LabelSet<1>, Gauge> = Family::default(), "mailbox_away", "1 while a provider's bounce mailbox cannot be read";
     plain misconfigurations: CounterFamily<2> = Family::default(), "setup_refusals", "Messages rejected because of a misconfiguration that an operator must fix";
-    plain capped_retry_delays: CounterFamily<1> = Family::default(), "waits_cut", "Retry delays requested by providers that were capped because they were implausibly long";
+    plain capped_retry_delays: CounterFamily<1> = Family::default(), "retry_delays_capped", "Retry delays requested by providers that were capped because they were implausibly long";
     plain certificates: Family<LabelSet<1>, Gauge> = Family::default(), "certificate_end_timestamp_seconds", "Expiry time of a provider's client certificate, in Unix seconds";
     plain expiring_keys: Gauge = Gauge::default(), "api_keys_expiring", "API keys that expire within 14 days, as last read by this node";
     plain pauses: Gauge = Gauge::default(), "pauses", "Active pauses, as last read by this node";

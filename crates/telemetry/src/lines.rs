@@ -94,7 +94,7 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::Provider { provider, event: inner_event } => log_provider_event(provider, *inner_event),
         TelemetryEvent::RateLimitSet { provider, pace, warm_up_day } => log_rate_limit(provider, pace, *warm_up_day),
         TelemetryEvent::RateShareChanged { provider, parts, total_parts } => {
-            info!(target: ENGINE_TARGET, fact = "pace_shared", provider, parts, of = total_parts,
+            info!(target: ENGINE_TARGET, fact = "rate_limit_shared", provider, parts, of = total_parts,
                 "this node's share of the provider's rate limit changed");
         }
         TelemetryEvent::Capped { cap, suppressed } => log_capped(cap, *suppressed),
@@ -233,7 +233,7 @@ fn log_provider_event(provider: &str, event: ProviderEvent) {
             info!(target: ENGINE_TARGET, fact = "token_refused", provider, %fault, stored, "a device token was rejected as unregistered or invalid");
         }
         ProviderEvent::TokensRestored { token_count: tokens } => {
-            warn!(target: ENGINE_TARGET, fact = "tokens_spared", provider, tokens,
+            warn!(target: ENGINE_TARGET, fact = "tokens_restored", provider, tokens,
                 "most device tokens are being rejected, so the tokens are not the cause: recently disabled tokens \
                  were restored");
         }
@@ -259,7 +259,7 @@ fn log_provider_event(provider: &str, event: ProviderEvent) {
                 "the provider requested an implausibly long retry delay; it was capped at one day");
         }
         ProviderEvent::Deprioritized { is_deprioritized: true } => {
-            warn!(target: ENGINE_TARGET, fact = "provider_lowered", provider, "the provider is slow; its messages are routed to a faster provider");
+            warn!(target: ENGINE_TARGET, fact = "provider_deprioritized", provider, "the provider is slow; its messages are routed to a faster provider");
         }
         ProviderEvent::Deprioritized { is_deprioritized: false } => {
             info!(target: ENGINE_TARGET, fact = "provider_restored", provider, "the provider is receiving its normal share of messages again");

@@ -22,7 +22,7 @@ impl RateLimitGauges {
         let help = "A provider's send rate limit in calls per second, shared by all nodes";
         registry.register("pace_calls_per_second", help, self.calls_per_second.clone());
         registry.register(
-            "pace_share",
+            "rate_limit_share",
             "This node's share of a provider's rate limit, from 0 to 1",
             self.share.clone(),
         );

@@ -215,12 +215,12 @@ fn provider_events_are_counted() {
     let metrics_text = recorder.render_metrics();
     for (name, expected) in [
         ("belfry_tokens_refused_total{provider=\"main\",fault=\"bad_token\"}", "1"),
-        ("belfry_tokens_spared_total{provider=\"main\"}", "3"),
-        ("belfry_bounces_not_kept_total{provider=\"main\",why=\"full\"}", "1"),
+        ("belfry_tokens_restored_total{provider=\"main\"}", "3"),
+        ("belfry_bounces_ignored_total{provider=\"main\",why=\"full\"}", "1"),
         ("belfry_bounces_lifted_total{provider=\"main\"}", "4"),
         ("belfry_setup_refusals_total{provider=\"main\",why=\"third_party_refused\"}", "1"),
         ("belfry_receipt_poll_failures_total{provider=\"main\",why=\"rate_limited\"}", "1"),
-        ("belfry_waits_cut_total{provider=\"main\"}", "1"),
+        ("belfry_retry_delays_capped_total{provider=\"main\"}", "1"),
         ("belfry_certificate_end_timestamp_seconds{provider=\"main\"}", "2000000000"),
     ] {
         assert_eq!(metric_value(&metrics_text, name).as_deref(), Some(expected), "{name} in\n{metrics_text}");

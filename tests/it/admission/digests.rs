@@ -130,7 +130,7 @@ fn items_are_sent_as_one_digest_and_are_linked_both_ways(app: LiveServer) {
     assert_eq!(response["gathered"], json!([id, second_id]));
     assert_eq!(outbox_texts(&app, "ann@example.com"), ["- Bob on Budget\n- Eve on Budget\n2 in all\n"]);
     let metrics = app.metrics();
-    assert!(metrics.contains("belfry_items_gathered_total{class=\"activity\"} 2"), "{metrics}");
+    assert!(metrics.contains("belfry_digest_items_total{class=\"activity\"} 2"), "{metrics}");
 }
 
 fn a_full_digest_is_sent_immediately_and_later_items_wait_for_the_next(app: LiveServer) {

@@ -20,13 +20,14 @@ use crate::server::LiveServer;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Every long-running worker of a node with all roles and features.
-const WORKERS: &str = "accepted claims,address index,alerts,archiver,claimer,consumer,consumer lag,counters,digests,\
-    duplicate devices,end batches,ended work,engagement,expiry,heartbeat,history catch-up,history changes,history expiry,\
-    history facts,history mark,history mirror,history mirror fill,history monitor,history mover,inbox announcements,inbox poll,inboxes,\
-    mailboxes,opt-outs,pacer,pauses,probe,provider overrides,provider recheck,provider templates,publisher,receipts,recent renders,\
-    reconciler,redis accepts,redis heartbeat,redis installation check,redis shard check,redrives,renewer,resume,sandbox,\
-    schedules,sender refusals,settings,settle batches,sinks,sparing,spend batches,stop checks,sweeper,take batches,\
-    unanswered offers,walker,workflow fetches,workflow recovery,workflow wakes,workflows";
+const WORKERS: &str = "accepted claims,address index,alerts,archiver,broadcasts,claimer,consumer,consumer lag,\
+    counters,digests,duplicate devices,end batches,ended work,engagement,expiry,heartbeat,history catch-up,\
+    history changes,history expiry,history facts,history mark,history mirror,history mirror fill,history monitor,\
+    history mover,inbox announcements,inbox poll,inboxes,mailboxes,mark batches,opt-outs,pauses,probe,\
+    provider overrides,provider recheck,provider templates,publisher,rate limiter,receipts,recent renders,reconciler,\
+    redis accepts,redis heartbeat,redis installation check,redis shard check,redrives,renewer,resume,sandbox,\
+    schedules,sender refusals,settings,settle batches,sinks,stop checks,sweeper,take batches,token restore,\
+    unanswered offers,workflow fetches,workflow recovery,workflow wakes,workflows";
 
 fn config_with_every_worker(redis: &RedisServer, postgres: &PostgresServer) -> String {
     format!(

@@ -124,7 +124,7 @@ pub(super) fn start_fan_out_worker(node: NodeId, accept_path: AcceptPath, run: &
         policy: Arc::new(move || policy.clone()),
         node: format!("fan-out-{node}-{}", run.world.observations().crash_count),
     };
-    run.world.supervisor(node).spawn("walker", fan_out_deps, fan_out::run);
+    run.world.supervisor(node).spawn("broadcasts", fan_out_deps, fan_out::run);
 }
 
 /// Returns the result of a store call that must complete without waiting.

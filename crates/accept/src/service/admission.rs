@@ -84,7 +84,7 @@ impl IntakeService {
         }
         let has_unchecked_holders = includes_holders && store_error.is_some();
         if let Some(error) = store_error {
-            self.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
+            self.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "consent", error });
         }
         ConsentCheck { events_by_item, has_unchecked_holders }
     }

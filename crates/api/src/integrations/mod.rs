@@ -150,7 +150,7 @@ pub struct AppriseQuery {
 #[utoipa::path(
     post,
     path = "/notify",
-    tag = "doors",
+    tag = "integrations",
     operation_id = "apprise",
     params(
         AppriseQuery,
@@ -188,7 +188,7 @@ pub(crate) async fn notify(
 #[utoipa::path(
     post,
     path = "/notify/{target}",
-    tag = "doors",
+    tag = "integrations",
     operation_id = "apprise_target",
     params(
         ("target" = String, Path, description = "The target's name in the configuration."),
@@ -270,7 +270,7 @@ async fn handle_apprise(
 #[utoipa::path(
     post,
     path = "/v1/alerts/alertmanager/{target}",
-    tag = "doors",
+    tag = "integrations",
     operation_id = "alertmanager",
     params(("target" = String, Path, description = "The target's name in the configuration.")),
     request_body(content = Object, description = "The Alertmanager webhook payload. At most 8 MiB."),
@@ -323,7 +323,7 @@ pub(crate) async fn receive_alertmanager(
 #[utoipa::path(
     post,
     path = "/v1/alerts/grafana/{target}",
-    tag = "doors",
+    tag = "integrations",
     operation_id = "grafana",
     params(("target" = String, Path, description = "The target's name in the configuration.")),
     request_body(content = Object, description = "The Grafana webhook payload. At most 8 MiB."),

@@ -115,7 +115,7 @@ const GROUPS: &[(&str, &[Section])] = &[
                 description: "Register and manage webhook endpoints",
             },
             Section {
-                tag: "doors",
+                tag: "integrations",
                 title: "Integrations",
                 description: "Accept Apprise, Alertmanager and Grafana requests",
             },

@@ -68,7 +68,7 @@ pub(super) fn start_fan_out(app: &TestApp, tasks: &Arc<SystemTasks>) -> Supervis
         node: "node-1".into(),
     };
     let supervisor = Supervisor::new(tasks.clone(), app.clock.clone(), app.telemetry.clone());
-    supervisor.spawn("walker", deps, fan_out::run);
+    supervisor.spawn("broadcasts", deps, fan_out::run);
     supervisor
 }
 

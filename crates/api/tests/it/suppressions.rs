@@ -322,7 +322,7 @@ async fn a_failed_or_hanging_lookup_does_not_block_the_accept_for_long() {
         let response = app.send("k", &email_request("receipt", "ann@example.com")).await;
         assert_eq!((response.status.as_u16(), &response.json()["state"]), (202, &json!("queued")));
         let is_store_unavailable =
-            |event: &TelemetryEvent| matches!(event, TelemetryEvent::StoreUnavailable { operation: "wishes", .. });
+            |event: &TelemetryEvent| matches!(event, TelemetryEvent::StoreUnavailable { operation: "consent", .. });
         assert_eq!(app.telemetry_events().iter().filter(|event| is_store_unavailable(event)).count(), 1);
     }
 }

@@ -49,7 +49,7 @@ pub async fn run(worker: Arc<DigestWorker>, context: WorkerContext) {
                 next_poll_at.map_or(POLL_INTERVAL, |next_poll_at| next_poll_at.since(now).min(POLL_INTERVAL))
             }
             Err(error) => {
-                worker.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "gatherings", error });
+                worker.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "digests", error });
                 wake.poll_again();
                 POLL_INTERVAL
             }
@@ -96,7 +96,7 @@ impl DigestWorker {
             false => match self.service.flush_slot(&due_slot).await {
                 // An unreadable slot must not block the other slots.
                 Err(error @ (StoreError::Corrupt(_) | StoreError::Newer(_))) => {
-                    self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "gatherings", error });
+                    self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "digests", error });
                     FlushOutcome::RetryLater
                 }
                 outcome => outcome?,

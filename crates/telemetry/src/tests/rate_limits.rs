@@ -21,7 +21,7 @@ fn the_rate_limit_and_this_nodes_share_are_exported() {
     recorder.record(&TelemetryEvent::RateLimitSet { provider: "main".into(), pace, warm_up_day: None });
     recorder.record(&TelemetryEvent::RateShareChanged { provider: "main".into(), parts: 1, total_parts: 4 });
     let metrics_text = recorder.render_metrics();
-    for (name, expected) in [("belfry_pace_calls_per_second", "1.5"), ("belfry_pace_share", "0.25")] {
+    for (name, expected) in [("belfry_pace_calls_per_second", "1.5"), ("belfry_rate_limit_share", "0.25")] {
         assert_eq!(
             metric_value(&metrics_text, &format!("{name}{{provider=\"main\"}}")).as_deref(),
             Some(expected),

@@ -173,7 +173,7 @@ impl Cluster {
             policy: services.deps.policy,
             node: name,
         };
-        world.supervisor(node).spawn("walker", deps, fan_out::run);
+        world.supervisor(node).spawn("broadcasts", deps, fan_out::run);
     }
 
     async fn start_history(&self, live: &Arc<FaultyStore>, node_name: &str) -> Arc<CombinedStore> {
