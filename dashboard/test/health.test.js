@@ -12,6 +12,7 @@ const NODE = {
   counters: {},
   over_ms: 3000,
   lasting: { paces: {}, certificates: {} },
+  latest_calls: {},
   circuits: [],
   flows: [],
 };
@@ -26,6 +27,8 @@ const HEALTHY = {
   orders: {},
   providers: { mail: "email" },
   stand_ins: {},
+  backups: {},
+  differing_sections: [],
   pauses: [],
 };
 

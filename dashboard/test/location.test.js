@@ -10,13 +10,6 @@ test("a link is parsed back into what it was made from", () => {
   assert.deepEqual(parseHash(hash), { owner: "acme/test", path: ["editor", "order_shipped"], query });
 });
 
-test("earlier paths are redirected, and keep their parameters", () => {
-  const pathOf = (path) => parseHash(`#default/live/${path}`).path.join("/");
-  assert.equal(pathOf("notifications/failed"), "activity/failed");
-  assert.equal(pathOf("guarantees"), "guarantees");
-  assert.equal(pathOf("notification/ntf_1"), "notification/ntf_1");
-});
-
 test("a parameter that could lead to another request path is dropped", () => {
   assert.deepEqual(parseHash("#default/live/run/../%2e%2e/a%2Fb/run_1").path, ["run", "run_1"]);
 });

@@ -23,9 +23,9 @@ interface Classes {
   /** What each class tracks. Those that can never be tracked are absent. */
   track: Record<string, string[]>;
   /** The funnel's stages that the server does not measure, whatever is tracked. */
-  unmeasured?: string[];
+  unmeasured: string[];
   /** The channels with a provider that confirms delivery. */
-  confirmed_channels?: string[];
+  confirmed_channels: string[];
 }
 
 const pathOf = (name: string) => `/v1/categories/${encodeURIComponent(name)}`;

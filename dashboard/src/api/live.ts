@@ -35,7 +35,7 @@ export interface Heartbeat {
   roles: string;
   started_at: number;
   at: number;
-  /** A hash of each section. Releases before 0.3 report none. */
+  /** A hash of each section. */
   configuration?: { sections: Record<string, string> };
   /** About the node's configuration. */
   warnings?: { text: string; is_serious: boolean }[];
@@ -44,8 +44,8 @@ export interface Heartbeat {
   over_ms: number;
   /** Rate limits and certificate expiry times by provider, and the clock's offset from the store's. */
   lasting: { paces: Record<string, number>; certificates: Record<string, number>; skew_ms?: number };
-  /** By provider. `failures` counts the failed calls since `accepted_at`. Absent before release 0.7. */
-  latest_calls?: Record<string, { accepted_at: number | null; failed_at: number | null; failures: number }>;
+  /** By provider. `failures` counts the failed calls since `accepted_at`. */
+  latest_calls: Record<string, { accepted_at: number | null; failed_at: number | null; failures: number }>;
   circuits: Circuit[];
   flows: Flow[];
 }
@@ -76,15 +76,15 @@ export interface Snapshot {
   /** Counters of the last 15 minutes. */
   recent: Counters;
   nodes: Heartbeat[];
-  /** The sections of the configuration that are not the same on every running node. Absent before release 0.3. */
-  differing_sections?: string[];
+  /** The sections of the configuration that are not the same on every running node. */
+  differing_sections: string[];
   orders: Record<string, ProviderOverride>;
   /** The channel of each configured provider. */
   providers: Record<string, string>;
   /** The providers that each one can be diverted to. */
   stand_ins: Record<string, string[]>;
-  /** The unused providers that each one could be diverted to. Absent before release 0.7. */
-  backups?: Record<string, string[]>;
+  /** The unused providers that each one could be diverted to. */
+  backups: Record<string, string[]>;
   pauses: { what: string; name: string | null; tenant: string | null }[];
   /** The shortest deduplication window. */
   window_s: number | null;

@@ -6,8 +6,8 @@ import type { Preferences } from "./preferences";
 
 export interface RecipientRow {
   id: string;
-  /** Stands for the id in a link to their page. A node before version 0.7 leaves it out. */
-  link?: string;
+  /** Stands for the id in a link to their page. */
+  link: string;
   /** In a topic's subscribers. */
   muted?: boolean;
   /** False if the recipient is known only from notifications. */
@@ -81,15 +81,13 @@ export interface Block {
 }
 
 export interface Recipient {
-  link?: string;
+  link: string;
   stored: Profile | null;
-  /** A node before version 0.7 leaves it out. */
-  block?: Block | { blocked: false };
-  /** A node of version 0.2 leaves them out. */
-  destinations?: Destination[];
+  block: Block | { blocked: false };
+  destinations: Destination[];
   preferences: Preferences;
   /** False for an address that is no recipient's id, whose preferences nothing would read. */
-  preferences_apply?: boolean;
+  preferences_apply: boolean;
   topics: {
     data: { topic: string; title?: string; brand?: string; subscribed: boolean; muted: boolean }[];
     has_more: boolean;

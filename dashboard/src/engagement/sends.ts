@@ -36,14 +36,14 @@ export async function listSends(): Promise<Send[]> {
   const track = [...tracking.values()].flat();
   const direct = templates.filter(({ name }) => !steps.some(({ template }) => template === name));
   const sends = [...steps, ...direct.map(({ name, channels }) => ({ template: name, channels, track }))];
-  return sends.map((send) => ({ ...send, unmeasured: classes.unmeasured ?? [] }));
+  return sends.map((send) => ({ ...send, unmeasured: classes.unmeasured }));
 }
 
 /** A broadcast's counts show which channels it used, so every stage is assumed to be possible. */
 export async function broadcastSend(category: string): Promise<Send> {
   const [classes, categories] = await Promise.all([listClasses(), listCategories()]);
   const track = trackingByName(classes.track, categories).get(category) ?? [];
-  return { isBroadcast: true, template: "", channels: ["email", "inbox"], track, unmeasured: classes.unmeasured ?? [] };
+  return { isBroadcast: true, template: "", channels: ["email", "inbox"], track, unmeasured: classes.unmeasured };
 }
 
 export const sendsMatching = (sends: Send[], filter: EngagementFilter): Send[] =>

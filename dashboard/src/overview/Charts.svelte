@@ -39,7 +39,7 @@
   const lacksReceipts = $derived(
     totals.delivered < totals.sent &&
       outcomes.channels.some(
-        ({ name, totals }) => totals.delivered < totals.sent && !choices.value?.confirmed_channels?.includes(name),
+        ({ name, totals }) => totals.delivered < totals.sent && !choices.value?.confirmed_channels.includes(name),
       ),
   );
   function noteOf(outcome: Outcome): string | undefined {

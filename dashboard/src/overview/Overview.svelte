@@ -14,15 +14,9 @@
   import { readNamedHistory } from "./history";
   import Issues from "./Issues.svelte";
 
-  /** Ranges that older links name, and the shortest one that covers each. */
-  const ALIASES = new Map([
-    ["6h", "24h"],
-    ["48h", "7d"],
-  ]);
-
   const range = $derived.by(() => {
     const requested = router.query.range ?? router.params[0] ?? "";
-    return MINUTES_BY_RANGE.has(requested) ? requested : (ALIASES.get(requested) ?? "1h");
+    return MINUTES_BY_RANGE.has(requested) ? requested : "1h";
   });
   const every = $derived(range === "1h" ? 10 : 60);
   const history = new Resource(

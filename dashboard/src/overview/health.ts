@@ -65,7 +65,7 @@ function* nodeIssues(snapshot: Snapshot) {
   for (const { node, at } of snapshot.nodes.filter((node) => isSilent(snapshot, node))) {
     yield warning(`Node ${node} has not reported for ${formatDuration(snapshot.now - at)}.`, "nodes");
   }
-  if (snapshot.differing_sections?.length) {
+  if (snapshot.differing_sections.length) {
     yield warning(`The nodes' configurations differ in: ${snapshot.differing_sections.join(", ")}.`, "nodes");
   }
   if (snapshot.recent.overflow) yield warning("There are too many counters, so some charts are incomplete.", "nodes");

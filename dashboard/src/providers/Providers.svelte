@@ -23,7 +23,7 @@
   /** The channel of each provider that no route uses, and that another can be diverted to. */
   const backupChannels = $derived(
     new Map(
-      Object.entries(live.snapshot.backups ?? {}).flatMap(([name, backups]) =>
+      Object.entries(live.snapshot.backups).flatMap(([name, backups]) =>
         backups.map((backup) => [backup, live.snapshot.providers[name]] as const),
       ),
     ),

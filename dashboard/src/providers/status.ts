@@ -43,7 +43,7 @@ export interface ProviderStatus {
 const FAILING_AFTER_CALLS = 3;
 
 function latestCallsTo(name: string, nodes: Heartbeat[]) {
-  const latest = nodes.flatMap((node) => node.latest_calls?.[name] ?? []);
+  const latest = nodes.flatMap((node) => node.latest_calls[name] ?? []);
   const acceptedAt = Math.max(0, ...latest.map(({ accepted_at }) => accepted_at ?? 0));
   const failed = latest.filter(({ failed_at }) => (failed_at ?? 0) > acceptedAt);
   return { acceptedAt, failureStreak: failed.reduce((total, { failures }) => total + failures, 0) };
@@ -74,7 +74,7 @@ export function providerStatuses(snapshot: Snapshot, otherNames: string[] = []):
       ...latestCalls,
       isFailing: latestCalls.failureStreak >= FAILING_AFTER_CALLS && calls + waiting > 0,
       standIns,
-      backups: (snapshot.backups?.[name] ?? []).filter((backup) => !standIns.includes(backup)),
+      backups: (snapshot.backups[name] ?? []).filter((backup) => !standIns.includes(backup)),
       name,
       channel: snapshot.providers[name],
       lanes,

@@ -50,9 +50,9 @@
       address: unmasked.value?.suppressed.get(row.id) ?? row.address,
     })) ?? [],
   );
-  const block = $derived(recipient.value?.block?.blocked ? recipient.value.block : undefined);
+  const block = $derived(recipient.value?.block.blocked ? recipient.value.block : undefined);
   // A block belongs to an id, as preferences do, so it would have no effect on a bare address.
-  const canBlock = $derived(recipient.value?.block?.blocked === false && recipient.value.preferences_apply !== false);
+  const canBlock = $derived(recipient.value?.block.blocked === false && recipient.value.preferences_apply);
   const hasEmail = $derived(recipient.value?.stored === null ? id.includes("@") : !!recipient.value?.stored.email);
   // The audit log masks an address, but not a recipient's id.
   const emailTarget = $derived(recipient.value?.stored ? { recipient: id } : { address: id });
@@ -116,7 +116,7 @@
     label="Recipient details"
     tabs={[...labels].map(([name, label]) => ({ label, href: withQuery({ tab: name }), isCurrent: name === tab }))}
   />
-  {#if tab === "preferences" && recipient.value.preferences_apply === false}
+  {#if tab === "preferences" && !recipient.value.preferences_apply}
     <EmptyState icon={MailX} title="This address has no preferences">
       Preferences belong to a recipient, and no recipient has this ID.
       {#if hasEmail}To opt it out, choose “Stop email to this address” in the menu above.
@@ -125,7 +125,7 @@
   {:else if tab === "preferences"}<Preferences general={preferences} isBlocked={!!block} />
   {:else if tab === "topics"}<Topics {topics} />
   {:else if tab === "devices"}<Devices devices={stored?.devices ?? []} />
-  {:else if tab === "destinations"}<Destinations destinations={recipient.value.destinations ?? []} />
+  {:else if tab === "destinations"}<Destinations destinations={recipient.value.destinations} />
   {:else if tab === "runs"}<RecipientRuns recipient={id} />
   {:else if tab === "caps"}
     <Load from={() => searchNotifications({ recipient: id })}>

@@ -16,7 +16,7 @@
   const findings = $derived([...snapshot.unfit, ...snapshot.findings]);
   const warnings = $derived(configWarnings(snapshot));
   const isUrgent = $derived(warnings.some((warning) => adviceFor(warning, snapshot.recent).isUrgent));
-  const differingSections = $derived(snapshot.differing_sections ?? []);
+  const differingSections = $derived(snapshot.differing_sections);
 
   /** One period that covers what all shards report as lost. Their times are truncated to seconds. */
   const lostPeriod = $derived.by(() => {

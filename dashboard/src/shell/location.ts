@@ -11,25 +11,12 @@ export interface Location {
 /** Parameters go into request paths, so one that could lead to another path is dropped. */
 const SAFE_SEGMENT = /^\w[\w.-]*$/;
 
-/** Earlier paths, and what replaces them. The first match applies, and any further parameters are kept. */
-const REDIRECTS: [from: string, to: string][] = [
-  ["access", "users"],
-  ["notifications", "activity"],
-  ["planned", "broadcasts"],
-  ["stop", "pauses"],
-];
-
-function redirect(path: string[]): string[] {
-  const [from, to] = REDIRECTS.find(([from]) => `${path.join("/")}/`.startsWith(`${from}/`)) ?? [];
-  return from && to ? [...to.split("/"), ...path.slice(from.split("/").length)] : path;
-}
-
 export function parseHash(hash: string): Location {
   const [, segments = "", query] = /^#?([^?]*)\??(.*)$/s.exec(hash) ?? [];
   const [tenant, environment, ...path] = segments.split("/");
   return {
     owner: path.length ? `${tenant}/${environment}` : undefined,
-    path: redirect(path.filter((segment) => SAFE_SEGMENT.test(segment))),
+    path: path.filter((segment) => SAFE_SEGMENT.test(segment)),
     query: Object.fromEntries(new URLSearchParams(query)),
   };
 }

@@ -3,7 +3,6 @@
   import { readRecipient } from "../api/recipients";
   import Callout from "../ui/Callout.svelte";
   import Field from "../ui/Field.svelte";
-  import RollbackNotice from "./RollbackNotice.svelte";
 
   let { ids }: { ids: string[] } = $props();
 
@@ -38,7 +37,6 @@
     name="email"
     type="email"
   />
-  <RollbackNotice />
 {:else if unknown.length}
   <Callout tone="warning">These ids are not stored, so they get only inbox messages: {unknown.join(", ")}.</Callout>
 {/if}

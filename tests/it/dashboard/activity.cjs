@@ -54,7 +54,7 @@ async function tailsNewNotifications(stage) {
 async function combinesFilters(stage) {
   const { page, send, open, choose, click, sees } = stage;
   await untilState(stage, await send(mailTo("kim", "Your invoice")), "accepted");
-  await open("notifications/scheduled");
+  await open("activity/scheduled");
   await rowOf(stage, /p119@example.com Spring sale/).waitFor();
   await choose(/^Status/, "Accepted or in the outbox");
   await choose("Channel", "Email");

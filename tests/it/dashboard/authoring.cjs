@@ -82,11 +82,8 @@ async function addsWaitAndBranch(stage) {
 }
 
 async function tracksClicks({ page, dialog, press, picture }) {
-  const beforeTheSwitch = { unmeasured: ["opened", "clicked", "unsubscribed"] };
-  await page.route("**/admin/api/choices", (route) => route.fulfill({ json: beforeTheSwitch }), { times: 1 });
   await press("Send me a test");
   await dialog.getByText("hello: A later step depends on its clicks").waitFor();
-  await dialog.getByText("cannot be rolled back to Belfry 0.2").waitFor();
   await picture("workflow-test-warnings");
   await press("Cancel");
   const warning = page.locator(".notice", { hasText: "track" });

@@ -228,7 +228,7 @@ async function stopping({ url, api, send, page, open, sees, enter }) {
   const headers = { authorization: `Bearer ${key}`, "content-type": "application/json" };
   assert((await fetch(`${url}/v1/notifications/batch`, { method: "POST", headers, body })).ok);
   const others = await send(later);
-  await open("stop");
+  await open("pauses");
   await page.getByRole("button", { name: "Stop Importer" }).click();
   await page.getByText("60 messages not sent yet").waitFor();
   await page.getByRole("radio", { name: /^Cancel permanently/ }).check();

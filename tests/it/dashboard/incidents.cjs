@@ -60,7 +60,7 @@ require("./stage.cjs")(async ({ page, api, send, apns, broker, redis, pushes, un
   await page.route("**/v1/pauses", async (route) => {
     if (route.request().method() === "POST")
       await page
-        .evaluate(() => (location.hash = "other/live/stop"))
+        .evaluate(() => (location.hash = "other/live/pauses"))
         .then(() => page.locator("dialog[open]").waitFor({ state: "detached" }));
     await route.continue();
   });

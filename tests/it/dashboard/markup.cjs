@@ -116,7 +116,7 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
   const ids = await each((at) => send(request(at), `key-${at}`));
   for (const id of ids)
     await until("refused", async () => (await api("GET", `/v1/notifications/${id}`)).state === "failed");
-  await lists("notifications/failed", "recipient", "subject", "reference", "group");
+  await lists("activity/failed", "recipient", "subject", "reference", "group");
   const details = ["recipient", "subject", "reference", "group", "scope", "member", "metadata", "answer"];
   await page.evaluate(
     async (all) => {
@@ -195,7 +195,7 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
   await lists("api-keys", "key");
   const later = { class: "receipt", content: { subject: "s", text: "t" } };
   await each((at) => api("POST", "/v1/broadcasts", { name: of("broadcast", at), notification: later }));
-  await lists("planned", "broadcast");
+  await lists("broadcasts", "broadcast");
   await each((at) =>
     ask(
       "POST",
@@ -204,7 +204,7 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
       { what: "group", name: of("paused", at), why: of("why", at) },
     ),
   );
-  await lists("stop", "paused", "why");
+  await lists("pauses", "paused", "why");
   await lists("audit", "reason");
   // The overview has the newest hundred.
   for (const from of starts(50)) {

@@ -59,7 +59,7 @@ fn every_screen_passes_accessibility_checks_and_fits_in_both_themes_and_widths()
 }
 
 #[test]
-fn legacy_links_command_palette_shortcuts_and_menus_open_the_right_screens() {
+fn links_command_palette_shortcuts_and_menus_open_the_right_screens() {
     run_browser_script("navigation", "sqlite");
 }
 

@@ -2,32 +2,32 @@
 const assert = require("node:assert/strict");
 const { checkScreen, switchToNewUser } = require("./page-checks.cjs");
 
-/** Every link of the released dashboard, and the title of the screen that it opens. */
-const RELEASED_LINKS = {
-  "overview/6h": "Overview",
+/** Links, and the title of the screen that each opens. */
+const LINKS = {
+  "overview/24h": "Overview",
   providers: "Providers",
   "dead-letters": "Dead letters",
-  stop: "Pauses",
+  pauses: "Pauses",
   find: "Search",
-  "notifications/failed": "Notifications",
+  "activity/failed": "Notifications",
   codes: "One-time codes",
   recipients: "Recipients",
-  planned: "Broadcasts",
+  broadcasts: "Broadcasts",
   "templates/order_shipped/de": "Usage",
   outbox: "Outbox",
   repeats: "Duplicates",
   guarantees: "Guarantees",
   nodes: "Nodes and store",
   "reconcile/1700000000000/1700000060000": "Reconciliation",
-  access: "Users",
+  users: "Users",
   audit: "Audit log",
 };
 
 const showsScreen = (page, title) => page.waitForFunction((title) => document.title === `${title} · Belfry`, title);
 const hasFocus = (page, locator) => locator.and(page.locator(":focus")).waitFor();
 
-async function releasedLinksStillWork({ page, open }) {
-  for (const [path, title] of Object.entries(RELEASED_LINKS)) {
+async function linksOpenTheirScreens({ page, open }) {
+  for (const [path, title] of Object.entries(LINKS)) {
     await open(path);
     await showsScreen(page, title);
   }
@@ -153,7 +153,7 @@ async function viewerSeesOnlyWhatTheRoleAllows(stage) {
 }
 
 require("./stage.cjs")(async (stage) => {
-  await releasedLinksStillWork(stage);
+  await linksOpenTheirScreens(stage);
   await keyboardReachesEverything(stage);
   await keysAreCreatedShownOnceAndRevoked(stage);
   await settingsAreGrouped(stage);

@@ -165,7 +165,7 @@ async function overview(stage) {
     const totals = templates.find(({ name }) => name === "order_shipped")?.totals;
     return totals && `${[totals.sent, totals.delivered, totals.bounced, totals.failed]}` === "50,1,1,1";
   });
-  await open("overview/6h");
+  await open("overview/24h");
   await sees(/Sending is paused for .*the class digest/);
   await page.getByRole("img", { name: /^Chart: Messages\. Sent peaked at \d+/ }).waitFor();
   await page.getByRole("button", { name: "Template", exact: true }).click();

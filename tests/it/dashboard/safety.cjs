@@ -155,12 +155,12 @@ async function waiting({ api, open, sees, picture }) {
     to: { email: "gil+sim-temporary@example.com" },
     content: { subject: "s", text: "t" },
   });
-  await open("notifications/retrying");
+  await open("activity/retrying");
   await sees("g…@example.com");
   // The sale's 120 are of one moment: they are one page, and none of them is retrying.
   await sees("More deliveries are due at exactly that time");
   await picture("retrying");
-  await open("notifications/stuck");
+  await open("activity/stuck");
   await sees("Nothing is stuck");
 }
 

@@ -214,7 +214,7 @@ function gestures(page, url) {
     command,
     open: async (screen) => {
       await page.goto(`${url}/admin#default/live/${screen}`);
-      // The link may have been redirected, so the screen is compared with the location as it is now.
+      // The screen may have navigated on, so it is compared with the location as it is now.
       await page.waitForFunction(
         () => document.querySelector("main")?.dataset.screen === location.hash.slice(1).split("?")[0],
       );

@@ -78,6 +78,6 @@ export async function lookUpCodes(who: string, purpose: string) {
     reportOnSms(rows),
     findSuppressions(who),
   ]);
-  const block = person?.block?.blocked ? person.block : undefined;
+  const block = person?.block.blocked ? person.block : undefined;
   return { rows, latest, holder, status, block, sms, suppressions };
 }

@@ -4,7 +4,7 @@ import type { Finding, SamplePeople } from "../../api/templates";
 
 const MEMBERS = ["recipient", "actor", "actors"];
 
-/** The server's own sample. It is not sent, because a test email with people ends rollback to version 0.2. */
+/** The server's own sample, which therefore need not be sent. */
 const DEFAULT_PEOPLE = `{
   "recipient": { "name": "Ann Lee" },
   "actors": [{ "name": "Jonas Berg" }, { "name": "Maya Patel" }]

@@ -17,7 +17,6 @@
   import { toData } from "../data/rows";
   import { playFormOf } from "../play/forms.svelte";
   import { suggestData } from "../play/scenario";
-  import RollbackNotice from "../RollbackNotice.svelte";
   import Sentence from "../../ui/Sentence.svelte";
   import type { Catalog } from "./catalog.svelte";
   import ChangeList from "./ChangeList.svelte";
@@ -121,7 +120,6 @@
   {@render warnings()}
   <BrandField bind:value={form.brand} />
   <DataFields legend="Data" {required} bind:rows={form.data} />
-  <RollbackNotice />
 {/snippet}
 
 {#if canSendTest()}<Button disabled={!!draft.conflict} onclick={test}>Send me a test</Button>
