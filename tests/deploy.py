@@ -394,9 +394,8 @@ def check_ports(manifests, config, host="0.0.0.0"):
     container = manifests["Deployment"]["spec"]["template"]["spec"]["containers"][0]
     addresses = {port["name"]: f"{host}:{port['containerPort']}" for port in container["ports"]}
     listeners = {"http": config["http.listen"]}
-    # JSON output keeps the legacy name of `integrations`.
-    if config["doors.smtp.enabled"]:
-        listeners["smtp"] = config["doors.smtp.listen"]
+    if config["integrations.smtp.enabled"]:
+        listeners["smtp"] = config["integrations.smtp.listen"]
     assert {port["name"]: addresses[port["targetPort"]] for port in manifests["Service"]["spec"]["ports"]} == listeners
 
 
@@ -456,14 +455,14 @@ def helm(folder):
         else:
             check_production_settings("helm", found)
         assert pod["terminationGracePeriodSeconds"] > seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
-        assert ("Ingress" in made) == found["doors.smtp.enabled"] == (values is most)
+        assert ("Ingress" in made) == found["integrations.smtp.enabled"] == (values is most)
         assert pod.get("serviceAccountName") == ("belfry" if values is most else None)
         check_ports(made, found)
     check_ingress(made)
     mounts = {one["name"]: one["mountPath"] for one in pod["containers"][0]["volumeMounts"]}
     volumes = {one["name"]: one for one in pod["volumes"]}
     assert volumes["smtp-tls"]["secret"]["secretName"] == "belfry-smtp-tls"
-    assert here(mounts["smtp-tls"]) + "/tls.crt" == found["doors.smtp.certificate_file"]
+    assert here(mounts["smtp-tls"]) + "/tls.crt" == found["integrations.smtp.certificate_file"]
     assert made["PrometheusRule"]["spec"] == yaml.safe_load(Path(RULES).read_text())
     assert {"HorizontalPodAutoscaler", "ServiceMonitor"} <= set(made) and "replicas" not in made["Deployment"]["spec"]
 

@@ -7,9 +7,7 @@ use serde_json::json;
 
 use super::ServerContext;
 use crate::app;
-use crate::config::{
-    ClassRoute, Config, ConfigErrors, ConfigProblem, ConfigWarning, EffectiveSetting, Origin, legacy_key, legacy_value,
-};
+use crate::config::{ClassRoute, Config, ConfigErrors, ConfigProblem, ConfigWarning, EffectiveSetting, Origin};
 
 pub fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     let check_result = context.load_config().and_then(|config| {
@@ -69,31 +67,21 @@ fn format_routes(context: &ServerContext, routes: Vec<ClassRoute>) -> String {
 }
 
 fn settings_json(config: &Config, warnings: &[ConfigWarning]) -> serde_json::Value {
-    let mut settings = config.effective_settings();
-    settings.sort_by_cached_key(|setting| legacy_key(&setting.key));
-    let warning_json = |warning: &ConfigWarning| json!({ "key": legacy_key(&warning.key), "what": warning.message });
+    let warning_json = |warning: &ConfigWarning| json!({ "key": warning.key, "what": warning.message });
     json!({
         "ok": true,
-        "settings": settings.iter().map(setting_json).collect::<Vec<_>>(),
+        "settings": config.effective_settings().iter().map(setting_json).collect::<Vec<_>>(),
         "routes": config.class_routes(),
         "notes": warnings.iter().map(warning_json).collect::<Vec<_>>(),
         "unread_variables": config.unknown_env_vars,
     })
 }
 
-/// Converts a setting to JSON. Keys and values appear under their legacy names, because scripts that parse this
-/// JSON depend on them.
 fn setting_json(setting: &EffectiveSetting) -> serde_json::Value {
-    let value = setting.value.to_json();
-    let legacy_text = value.as_str().and_then(|text| legacy_value(&setting.key, text));
-    let value = legacy_text.map_or(value, serde_json::Value::from);
-    json!({ "key": legacy_key(&setting.key), "value": value, "from": setting.origin.to_string() })
+    json!({ "key": setting.key, "value": setting.value.to_json(), "from": setting.origin.to_string() })
 }
 
 fn errors_json(errors: &ConfigErrors) -> serde_json::Value {
-    let problem_json = |ConfigProblem { key, origin, message, .. }: &ConfigProblem| {
-        let (key, origin) = (legacy_key(key), origin.to_string());
-        json!({ "key": key, "problem": message, "from": origin })
-    };
+    let problem_json = |ConfigProblem { key, origin, message, .. }: &ConfigProblem| json!({ "key": key, "problem": message, "from": origin.to_string() });
     json!({ "ok": false, "problems": errors.problems.iter().map(problem_json).collect::<Vec<_>>() })
 }

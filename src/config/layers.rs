@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use belfry_core::text::file;
 use figment::value::{Dict, Value};
 
-use super::aliases::{AliasResolver, current_key};
 use super::otel::OtelVariables;
 use super::platform::{Platform, listen_on_pod_ip_family};
 use super::problem::{ConfigProblem, Origin};
@@ -109,18 +108,15 @@ impl Layers {
         listen_on_pod_ip_family(sources, &mut overrides);
         url_passwords::extract_passwords(&mut overrides, problems);
         let mut raw_env_values = BTreeMap::new();
-        let mut env_aliases = AliasResolver::default();
         for Override { variable, key, text } in overrides {
             let mut value = parse_env_value(&text);
             for part in key.rsplit('.') {
                 value = Value::from(Dict::from([(part.to_owned(), value)]));
             }
-            if let Value::Dict(_, mut tree) = value {
-                let origin = Origin::Env(variable);
-                env_aliases.resolve(&mut tree, &origin, problems);
-                layers.push(Layer { origin, tree });
+            if let Value::Dict(_, tree) = value {
+                layers.push(Layer { origin: Origin::Env(variable), tree });
             }
-            raw_env_values.insert(current_key(&key), text);
+            raw_env_values.insert(key, text);
         }
         let unloaded_file_warning = unused::unloaded_file_warning(sources.file.as_deref());
         let otel = OtelVariables::read(sources, &mut layers);
@@ -226,7 +222,6 @@ fn parse_toml(layer: &mut Layer, text: &str, problems: &mut Vec<ConfigProblem>) 
         }
     }
     remove_invalid_names(layer, &mut Vec::new(), problems);
-    AliasResolver::default().resolve(&mut layer.tree, &layer.origin, problems);
 }
 
 /// Reports and removes names that cannot be part of a dotted key.

@@ -20,7 +20,6 @@ use secrecy::SecretString;
 use serde::Serialize;
 
 mod alerts;
-mod aliases;
 mod caps;
 mod channel_list;
 mod check;
@@ -60,7 +59,6 @@ pub mod variables;
 mod warnings;
 
 pub use alerts::{AlertTarget, AlertsConfig, MaxQueueAges};
-pub use aliases::{ALIASES, Alias, current_key, legacy_key, legacy_value};
 pub use belfry_core::text::suggestions::closest_match;
 pub use belfry_telemetry::config::{LogConfig, LogFormat};
 pub use belfry_telemetry::traces::config::TracesConfig;

@@ -3,7 +3,6 @@
 
 use belfry_core::text::suggestions::closest_match;
 
-use super::aliases::current_key;
 use super::platform::POD_IP_VAR;
 use super::{BOOTSTRAP_KEY_ENV_VAR, ENV_PREFIX, FROM_ENV_VAR, SECTIONS};
 
@@ -49,9 +48,8 @@ pub fn classify_variable(name: &str) -> VariableKind {
     if short_name.contains("__") {
         return mistyped_with_suggestion(format!("{ENV_PREFIX}{short_name}"));
     }
-    let section_and_key = short_name
-        .split_once('_')
-        .filter(|(section_name, _)| SECTIONS.contains(&current_key(&section_name.to_lowercase()).as_str()));
+    let section_and_key =
+        short_name.split_once('_').filter(|(section_name, _)| SECTIONS.contains(&section_name.to_lowercase().as_str()));
     if let Some((section_name, key)) = section_and_key {
         return mistyped_with_suggestion(format!("{ENV_PREFIX}{section_name}__{key}"));
     }

@@ -35,10 +35,8 @@ fn effective_settings_are_shown_with_their_source() {
     assert_eq!(setting("classes.code.channels"), value_and_source(serde_json::json!(["email", "sms"]), "default"));
     assert_eq!(setting("providers.main.url"), value_and_source("smtps://u@mail.invalid".into(), "belfry.toml"));
     assert_eq!(setting("providers.main.password"), value_and_source("(set)".into(), "password"));
-
-    // The JSON output has the legacy names and values, and the table has the current ones.
-    assert_eq!(setting("doors.alerts.same_within"), value_and_source("4m".into(), "default"));
-    assert_eq!(setting("classes.digest.order"), value_and_source("record_then_send".into(), "default"));
+    assert_eq!(setting("integrations.alerts.dedup_window"), value_and_source("4m".into(), "default"));
+    assert_eq!(setting("classes.digest.guarantee"), value_and_source("at_most_once".into(), "default"));
 
     let table = run(dir.path(), &["check-config"], &env);
     let line = table.stdout.lines().find(|line| line.starts_with("classes.digest.guarantee")).unwrap();
@@ -73,6 +71,22 @@ fn every_config_error_includes_its_key() {
         report["problems"].as_array().unwrap().iter().map(|entry| entry["key"].as_str().unwrap()).collect();
     let expected = ["caps.x.limit", "classes.digest.resend_limit", "http.listne", "store.kind"];
     assert_eq!((output.code, keys), (78, expected.to_vec()));
+}
+
+#[test]
+fn a_removed_key_is_unknown_in_a_file_and_in_the_environment() {
+    let dir = tempfile::tempdir().unwrap();
+    let text =
+        "[remember]\nrecord = '20d'\n[classes.digest]\ngather = '1h'\n[workflows]\nthrottle_after_urgent = '20s'\n";
+    std::fs::write(dir.path().join("old.toml"), text).unwrap();
+    let args = ["check-config", "--config", "old.toml", "--output", "json"];
+    let output = run(dir.path(), &args, &[("BELFRY__ENGINE__POLL", "1s")]);
+    let report: serde_json::Value = serde_json::from_str(&output.stdout).unwrap();
+    let problems = report["problems"].as_array().unwrap();
+    let keys: Vec<&str> = problems.iter().map(|problem| problem["key"].as_str().unwrap()).collect();
+    let expected = ["classes.digest.gather", "engine.poll", "remember", "workflows.throttle_after_urgent"];
+    assert_eq!((output.code, keys), (78, expected.to_vec()));
+    assert!(problems.iter().all(|problem| problem["problem"].as_str().unwrap().starts_with("unknown ")), "{report}");
 }
 
 #[test]

@@ -48,7 +48,6 @@ impl ConfigDir {
     }
 }
 
-mod aliases;
 mod caps;
 mod environment;
 mod history;
@@ -57,6 +56,7 @@ mod links;
 mod otel;
 mod push;
 mod registry;
+mod release_0_8;
 mod routes;
 mod secrets;
 mod sms_and_chat;

@@ -9,7 +9,6 @@ fn mistyped_variables_are_distinguished_from_unrelated_ones() {
         ("BELFRY_HTTP_LISTEN", "BELFRY__HTTP__LISTEN"),
         ("BELFRY_LOG_FORMAT", "BELFRY__LOG__FORMAT"),
         ("BELFRY_RETENTION_RECORD", "BELFRY__RETENTION__RECORD"),
-        ("BELFRY_REMEMBER_RECORD", "BELFRY__REMEMBER__RECORD"),
         ("BELFRY_APIKEY", "BELFRY_API_KEY"),
         ("BELFRY_SERVR", "BELFRY_SERVER"),
         ("BELFRY_BOOTSTRAPKEY", "BELFRY_BOOTSTRAP_KEY"),
