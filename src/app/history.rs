@@ -28,7 +28,7 @@ use belfry_store_redis::copy::RedisCopy;
 
 use super::components::{AppComponents, generate_secret, open_vault};
 use super::stores::{RETRY_DELAY, StoreBackend};
-use super::{Role, Stores};
+use super::{Role, StartOptions, Stores};
 use crate::config::Config;
 
 /// How long a process that is ending waits to copy the change log.
@@ -37,17 +37,19 @@ const SAMPLED_RECORD_COUNT: u16 = 1_000;
 
 impl Stores {
     /// If a history store is configured, replaces the record stores with ones that also read from it. Does not connect
-    /// to it.
+    /// to it. `start` is `None` for a command, which leaves an older schema as it is.
     pub(super) async fn with_history(
         self,
         config: &Config,
-        is_after_restore: bool,
+        start: Option<StartOptions>,
         clock: Arc<dyn Clock>,
         telemetry: Arc<dyn TelemetrySink>,
     ) -> anyhow::Result<Self> {
         // An in-memory store must not write to the database of a real installation.
         let Some(options) = config.history.postgres_options().filter(|_| !self.is_in_memory()) else { return Ok(self) };
-        let history = Arc::new(PostgresHistory::new(&options).context("history")?);
+        let history = PostgresHistory::new(&options).context("history")?;
+        let history = Arc::new(if start.is_some() { history } else { history.keeping_schema() });
+        let is_after_restore = start.is_some_and(|start| start.after_restore);
         let secret = self.installation.get_or_init_secret(generate_secret()).await?;
         let combined_store = CombinedStore::new(CombinedStoreDeps {
             live: self.live_records.clone(),

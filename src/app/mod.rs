@@ -10,6 +10,7 @@ pub mod events;
 pub mod file_limit;
 mod fingerprint;
 pub mod frontend;
+mod hand_over;
 mod history;
 mod inboxes;
 mod keys;
@@ -37,6 +38,7 @@ mod store_format;
 mod store_probe;
 mod stores;
 mod templates;
+mod upgrade_backup;
 mod went_back;
 mod workflow_folder;
 mod workflows;
@@ -103,6 +105,8 @@ pub struct StartOptions {
     pub restore_if_empty: bool,
     /// Whether to pause all sending, on every node, before this node's workers start.
     pub paused: bool,
+    /// Whether to stop the running nodes of the previous release. Otherwise this node waits until they have stopped.
+    pub hand_over: bool,
     /// The `belfry` binary that sandbox processes run, if this process is not that binary.
     pub sandbox_program: Option<&'static str>,
 }
@@ -193,7 +197,7 @@ async fn start_node(
     options.after_restore |= was_empty;
     let missing_secret =
         if options.after_restore { stores.recover_secret(&config, startup_monitor.as_ref()).await? } else { None };
-    let stores = stores.with_history(&config, options.after_restore, clock.clone(), recorder.clone()).await?;
+    let stores = stores.with_history(&config, Some(options), clock.clone(), recorder.clone()).await?;
     stores.check_record_location(&config).await?;
     // Must run before this node can claim any delivery.
     restore_hold::init_restore_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
@@ -231,7 +235,7 @@ async fn start_node(
     let (loaded_config, policy) = LoadedConfig::build(config, snapshot, &provider_factory, address).await?;
     let config = loaded_config.config.clone();
     let workflow_folder = load_workflows(&config, false)?;
-    stores.raise_format(&vault, startup_monitor.as_ref()).await?;
+    let has_raised_format = stores.raise_format(&config, options, &vault, &startup_monitor).await?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     recorder.set_label_names(label_names(&config));
     let template_catalog = watch::Sender::new(Arc::new(catalog));
@@ -279,6 +283,10 @@ async fn start_node(
     }
     let admin = components.start_admin(&config, &api_deps.services).await;
     live_config.admin.get_or_init(|| admin.clone());
+    if has_raised_format {
+        // The older nodes may have stored settings while this one waited. After a failure, the next poll reads them.
+        live_config.refresh_settings().await.ok();
+    }
     // Until its first heartbeat, this node did not keep another from changing the location.
     components.stores.check_record_location(&config).await?;
     let catch_up_target = components.catch_up_target(&live_config, &api_deps);
@@ -351,7 +359,7 @@ async fn run_detached<T: Send + 'static>(
 ) -> anyhow::Result<T> {
     let (sender, receiver) = oneshot::channel();
     let task = move || drop(sender.send(work()));
-    std::thread::Builder::new().name("reload".into()).spawn(task).context("failed to start a background thread")?;
+    std::thread::Builder::new().name("blocking".into()).spawn(task).context("failed to start a background thread")?;
     receiver.await.context("the background thread ended unexpectedly")?
 }
 

@@ -59,7 +59,7 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
     };
     let error = match Stores::open(config, false, store_options).await {
         Ok(stores) => {
-            let stores = stores.with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await;
+            let stores = stores.with_history(config, None, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await;
             let stores = stores.map_err(OpenStoreError::Other)?;
             if let Err(error) = stores.check_record_location(config).await {
                 // A SQLite store that is only dropped releases its lock some time later.

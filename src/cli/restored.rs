@@ -98,6 +98,9 @@ struct RestoreHoldRunner<'a> {
 
 impl RestoreHoldRunner<'_> {
     async fn execute(&self, args: &RestoredArgs) -> anyhow::Result<Exit> {
+        if args.command.is_some() {
+            self.store_access.ensure_writable().await?;
+        }
         let first_page = self.store_access.fetch_held_page(None).await?;
         let paused_broadcasts = format_paused_broadcasts(&self.context.output, &first_page.paused_broadcasts);
         let exit = self.act_on_hold(args, first_page).await?;

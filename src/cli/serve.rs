@@ -42,6 +42,10 @@ pub struct ServeArgs {
     /// Pause all sending, on every node, before anything is sent; `belfry pauses resume all` lifts the pause
     #[arg(long, env = "BELFRY_PAUSED", value_parser = BoolishValueParser::new())]
     paused: bool,
+    /// If nodes of the previous release are running on the store, let them finish their calls and then stop them. Has
+    /// no effect on any other start
+    #[arg(long, env = "BELFRY_HAND_OVER", value_parser = BoolishValueParser::new())]
+    hand_over: bool,
 }
 
 pub(super) async fn run(context: &ServerContext, args: &ServeArgs) -> anyhow::Result<Exit> {
@@ -57,6 +61,7 @@ pub(super) async fn run(context: &ServerContext, args: &ServeArgs) -> anyhow::Re
         after_restore: args.after_restore,
         restore_if_empty: args.restore_if_empty,
         paused: args.paused,
+        hand_over: args.hand_over,
         sandbox_program: None,
     };
     let address_file = AddressFileGuard::default();

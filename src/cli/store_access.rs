@@ -50,6 +50,15 @@ impl StoreAccess {
         }
     }
 
+    /// Call this before a write.
+    ///
+    /// # Errors
+    /// The store is opened directly, and has an older format.
+    pub async fn ensure_writable(&self) -> anyhow::Result<()> {
+        let Self::Store(stores) = self else { return Ok(()) };
+        stores.refuse_older_format().await
+    }
+
     fn via_api(config: &Config, server: &ServerArgs, reason: &str, operation: &str) -> Result<Self, CommandError> {
         let client = Client::discover(server, &config.to_cli_config())?;
         if client.has_key() {

@@ -8,11 +8,12 @@ use super::{BOOTSTRAP_KEY_ENV_VAR, ENV_PREFIX, FROM_ENV_VAR, SECTIONS};
 
 const VARIABLE_PREFIX: &str = "BELFRY_";
 /// Variables that Belfry reads in addition to those starting with [`ENV_PREFIX`].
-const KNOWN_VARIABLES: [&str; 9] = [
+const KNOWN_VARIABLES: [&str; 10] = [
     "BELFRY_API_KEY",
     BOOTSTRAP_KEY_ENV_VAR,
     "BELFRY_CONFIG",
     FROM_ENV_VAR,
+    "BELFRY_HAND_OVER",
     "BELFRY_PAUSED",
     POD_IP_VAR,
     "BELFRY_RESTORE_IF_EMPTY",

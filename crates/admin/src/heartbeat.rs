@@ -144,16 +144,26 @@ pub(crate) async fn heartbeat_keys(vault: &Vault) -> Result<Vec<Key>> {
     }
 }
 
-/// Returns the name and version of a running node that cannot read `format`, if there is one.
-pub async fn find_older_node(vault: &Vault, format: StoreFormat, now: UnixMs) -> Result<Option<String>> {
+/// A running node, as its heartbeat describes it.
+pub struct RunningNode {
+    /// Its name and version.
+    pub description: String,
+    pub format: StoreFormat,
+}
+
+/// Returns the running nodes that cannot read `format`, oldest release first.
+pub async fn find_older_nodes(vault: &Vault, format: StoreFormat, now: UnixMs) -> Result<Vec<RunningNode>> {
     let is_older = |node: &Heartbeat| now.since(node.at) <= SILENT_AFTER && node.supported_format() < format;
+    let mut nodes = Vec::new();
     for heartbeat in vault.get_each::<Heartbeat>(heartbeat_keys(vault).await?).await {
         // A node that stopped before a key rotation must not block every start.
         if let Some(older) = heartbeat.or_else(StoreError::absent_if_missing_key)?.filter(is_older) {
-            return Ok(Some(format!("{} (version {})", older.node, older.version)));
+            let description = format!("{} (version {})", older.node, older.version);
+            nodes.push(RunningNode { description, format: older.supported_format() });
         }
     }
-    Ok(None)
+    nodes.sort_by_key(|node| node.format);
+    Ok(nodes)
 }
 
 /// Returns the names of the nodes whose heartbeat is recent. Only nodes that share their store have one.

@@ -7,6 +7,8 @@ use crate::records::Result;
 
 /// The value of a format's marker in a store that never had an older format.
 const SINCE_CREATION: &str = "new";
+/// The value of the current format's marker until every Redis shard has started a new era.
+pub const UNFINISHED: &str = "unfinished";
 
 /// What a store may hold, named after the first release that reads all of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,6 +64,12 @@ impl StoreFormat {
     pub fn may_have_older_data(self, markers: &Markers) -> bool {
         let created_with = markers.iter().filter(|(_, value)| *value == SINCE_CREATION);
         created_with.filter_map(|(marker, _)| Self::of_marker(*marker)).max() < Some(self)
+    }
+
+    /// Whether a store with these markers has the current format, and no older node can still send from it.
+    #[must_use]
+    pub fn is_raised(markers: &Markers) -> bool {
+        markers.get(&Self::MARKER).is_some_and(|value| value != UNFINISHED)
     }
 
     /// Gives an empty store the current format, unless a marker shows that it was used before.

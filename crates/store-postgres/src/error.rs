@@ -21,6 +21,8 @@ pub(crate) enum Error {
     Decode(StoreError),
     /// The database has this schema version, which is too new for this build.
     NewerSchema(i32),
+    /// The database has this schema version, which only a node upgrades.
+    OlderSchema(i32),
     /// The database is no longer the one that the store was bound to.
     IdentityChanged,
     ReadOnly,
@@ -60,6 +62,10 @@ impl From<Error> for StoreError {
             Error::IdentityChanged => {
                 Self::Unavailable("Postgres: the database was replaced, or another installation took it over".into())
             }
+            Error::OlderSchema(version) => Self::Unavailable(
+                format!("Postgres: the history schema has the older version {version}, which `belfry serve` upgrades")
+                    .into(),
+            ),
             Error::NewerSchema(version) => Self::Unavailable(
                 format!("Postgres: the history schema has version {version}, which needs a newer version of Belfry")
                     .into(),

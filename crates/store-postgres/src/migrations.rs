@@ -39,7 +39,7 @@ pub(crate) fn table_names() -> Vec<&'static str> {
 
 /// Applies the migrations that the database lacks, and makes the tables private. A lock serializes nodes that start at
 /// the same time.
-pub(crate) async fn migrate(pool: &Pool) -> Result<()> {
+pub(crate) async fn migrate(pool: &Pool, may_upgrade: bool) -> Result<()> {
     let transaction = pool.begin(Priority::Request).await?;
     transaction.lock(Lock::Schema).await?;
     if !transaction.table_exists("belfry_migrations").await? {
@@ -55,6 +55,9 @@ pub(crate) async fn migrate(pool: &Pool) -> Result<()> {
     }
     for migration in MIGRATIONS {
         if migration.version > applied_version {
+            if applied_version > 0 && !may_upgrade {
+                return Err(Error::OlderSchema(applied_version));
+            }
             transaction.execute_script(migration.statements).await?;
             let insert = "INSERT INTO belfry_migrations (version, is_breaking) VALUES ($1, $2)";
             transaction

@@ -31,6 +31,7 @@ pub struct PostgresHistory {
     /// Set by [`Self::bind_server`].
     pub(crate) bound_server: Mutex<Option<String>>,
     pub(crate) is_migrated: AtomicBool,
+    may_upgrade_schema: bool,
 }
 
 impl PostgresHistory {
@@ -45,12 +46,19 @@ impl PostgresHistory {
             bound_identity: Mutex::default(),
             bound_server: Mutex::default(),
             is_migrated: AtomicBool::new(false),
+            may_upgrade_schema: true,
         })
+    }
+
+    /// Makes calls fail on an older schema instead of migrating it. The tables of an empty database are still created.
+    #[must_use]
+    pub fn keeping_schema(self) -> Self {
+        Self { may_upgrade_schema: false, ..self }
     }
 
     pub(crate) async fn ensure_migrated(&self) -> error::Result<()> {
         if !self.is_migrated.load(Ordering::Acquire) {
-            migrations::migrate(&self.pool).await?;
+            migrations::migrate(&self.pool, self.may_upgrade_schema).await?;
             self.is_migrated.store(true, Ordering::Release);
         }
         Ok(())

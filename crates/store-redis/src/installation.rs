@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use belfry_core::history_status::EMPTY_STORE_MESSAGE;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::installation::InstallationStore as _;
 use belfry_core::ports::markers::Marker;
+use belfry_core::store_format::StoreFormat;
 use belfry_core::worker::WorkerContext;
 use redis::Value;
 
@@ -21,7 +23,6 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const MOVED_MESSAGE: &str = "the store's data was moved after this node started; restart it with the new configuration";
 
-/// A raise waits for running nodes, so only one that was suspended or cut off sees this.
 const RAISED_MESSAGE: &str = "the store was raised to a newer format after this node started; upgrade this node";
 
 impl RedisStore {
@@ -55,6 +56,7 @@ impl RedisStore {
         if must_have_templates && replies::parse_i64(&has_templates)? == 0 {
             self.stop_reason.get_or_init(|| EMPTY_STORE_MESSAGE);
         }
+        let mut lost_format = None;
         if let Some(at_join) = self.markers_at_join.get() {
             let names = replies::into_list(marker_names)?;
             let is_set = |marker: Marker| names.contains(&Value::BulkString(marker.name().into()));
@@ -67,13 +69,18 @@ impl RedisStore {
             if Marker::ALL.into_iter().filter(|marker| is_set(*marker)).count() < names.len() {
                 self.stop_reason.get_or_init(|| RAISED_MESSAGE);
             }
+            lost_format = at_join.get(&StoreFormat::MARKER).filter(|_| !is_set(StoreFormat::MARKER));
         }
         let stored_secret = replies::into_optional_bytes(stored_secret)?.unwrap_or_default();
         let is_same_installation = SUPPORTED_LAYOUTS.contains(&replies::parse_i64(&layout)?.unsigned_abs())
             && replies::parse_i64(&shards)? == i64::from(self.key_names.shard_count())
             && (secret.is_empty() || secret == stored_secret);
         self.installation_replaced.store(!is_same_installation, Ordering::SeqCst);
-        Ok(())
+        // A failover can lose the marker, and an older release could then start on what this node writes.
+        match lost_format {
+            Some(value) => self.set_marker(StoreFormat::MARKER, Some(value.clone())).await,
+            None => Ok(()),
+        }
     }
 
     /// # Errors

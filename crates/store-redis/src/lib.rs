@@ -25,6 +25,7 @@ mod digests;
 mod documents;
 mod due;
 mod era;
+mod hand_over;
 mod health;
 mod history;
 mod hold;

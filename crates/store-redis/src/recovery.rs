@@ -22,7 +22,7 @@ use crate::store::{POSITIONS_PER_MS, RedisStore, ShardWatermark, decimal_arg};
 const ROLLBACK_ERROR_PREFIX: &str = "BELFRYPAST";
 
 /// How long a rolled-back shard grants no claims. By then every node has detected the rollback.
-const RECOVERY_QUIET_PERIOD: Duration = Duration::from_secs(3);
+pub(super) const RECOVERY_QUIET_PERIOD: Duration = Duration::from_secs(3);
 
 /// A shard's state as read from the server: its sequence number, its era (an id that changes with each recovery) and
 /// its past losses.

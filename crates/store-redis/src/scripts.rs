@@ -92,6 +92,7 @@ scripts! {
     shard_eras new: ;
     replay allow_oom: COMMON INDEX RECORD PUT;
     enter_era allow_oom: COMMON SINK_REGISTRY;
+    hand_over allow_oom: COMMON;
     inspect_shard new: COMMON;
     raise_collapse_versions new: TRACK_WRITES COMMON INDEX;
     newest_collapse_versions new: COMMON;

@@ -20,6 +20,17 @@ pub fn restore_marker(database: &Path) -> PathBuf {
 /// A database beside the real one, because a container may be able to write nowhere else. Dropping it deletes it.
 struct Staged(PathBuf);
 
+impl Staged {
+    fn copy_of(database: &Path, path: PathBuf) -> io::Result<Self> {
+        let conn =
+            Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(io::Error::other)?;
+        write_private(&path, &mut io::empty())?;
+        let staged = Self(path);
+        conn.execute("VACUUM INTO ?1", [staged.0.to_string_lossy()]).map_err(io::Error::other)?;
+        Ok(staged)
+    }
+}
+
 impl Drop for Staged {
     fn drop(&mut self) {
         for suffix in ["", "-wal", "-shm", "-journal"] {
@@ -42,12 +53,55 @@ pub fn write_private(path: &Path, content: &mut dyn Read) -> io::Result<()> {
 /// # Errors
 /// The database cannot be read, or its disk has no room for the copy.
 pub fn back_up(database: &Path, now: UnixMs) -> io::Result<File> {
-    let conn = Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(io::Error::other)?;
-    let path = path_with_suffix(database, &format!(".backup-{}", now.0));
-    write_private(&path, &mut io::empty())?;
-    let staged = Staged(path);
-    conn.execute("VACUUM INTO ?1", [staged.0.to_string_lossy()]).map_err(io::Error::other)?;
+    let staged = Staged::copy_of(database, path_with_suffix(database, &format!(".backup-{}", now.0)))?;
     File::open(&staged.0)
+}
+
+/// The backup that a node makes beside the database before it raises the store's format.
+#[derive(Clone)]
+pub struct UpgradeBackup {
+    database: PathBuf,
+    pub path: PathBuf,
+}
+
+impl UpgradeBackup {
+    pub(crate) fn of(database: &Path) -> Self {
+        Self { database: database.to_owned(), path: path_with_suffix(database, ".before-upgrade") }
+    }
+
+    fn partial_path(&self) -> PathBuf {
+        path_with_suffix(&self.path, "-partial")
+    }
+
+    /// Replaces any earlier backup, also one that a killed node left unfinished.
+    ///
+    /// # Errors
+    /// The copy cannot be written, or would leave the database too little room to grow.
+    pub fn write(&self) -> io::Result<()> {
+        self.delete()?;
+        let disk = rustix::fs::statvfs(&self.database)?;
+        if disk.f_bavail.saturating_mul(disk.f_frsize) / 2 < self.database.metadata()?.len() {
+            return Err(io::Error::other("it would take more than half of the disk's free space"));
+        }
+        let staged = Staged::copy_of(&self.database, self.partial_path())?;
+        File::open(&staged.0)?.sync_all()?;
+        fs::rename(&staged.0, &self.path)?;
+        open_folder(&self.path)?.sync_all()
+    }
+
+    /// # Errors
+    /// The backup exists, and cannot be deleted.
+    pub fn delete(&self) -> io::Result<()> {
+        drop(Staged(self.partial_path()));
+        match fs::remove_file(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result.and_then(|()| open_folder(&self.path)?.sync_all()),
+        }
+    }
+}
+
+fn open_folder(file: &Path) -> io::Result<File> {
+    File::open(std::path::absolute(file)?.with_file_name("."))
 }
 
 /// Replaces the database with a backup file, or with standard input. Returns where the old database now is, if there
@@ -71,7 +125,7 @@ pub fn restore(database: &Path, backup: Option<&Path>, now: UnixMs) -> io::Resul
         None => write_private(&staged.0, &mut io::stdin())?,
     }
     check(&staged.0)?;
-    let folder = File::open(std::path::absolute(database)?.with_file_name("."))?;
+    let folder = open_folder(database)?;
     // The marker is durable first, so that no node starts on the backup without it.
     File::create(restore_marker(database))?;
     folder.sync_all()?;

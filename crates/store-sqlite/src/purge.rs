@@ -42,6 +42,15 @@ impl ExpiredRecord {
 
 #[async_trait]
 impl RetentionStore for SqliteStore {
+    async fn delete_upgrade_backup(&self) -> StoreResult<()> {
+        let Some(backup) = &self.upgrade_backup else { return Ok(()) };
+        backup.delete().map_err(|error| {
+            belfry_core::ports::StoreError::Unavailable(
+                format!("cannot delete the backup from before the upgrade: {error}").into(),
+            )
+        })
+    }
+
     async fn purge_keeping_records(&self, request: PurgeRequest, lease: Duration) -> StoreResult<PartialPurge> {
         self.purge_deleted_topics().await?;
         self.executor.write(Committed, move |db, _| db.purge_or_lease(request, Some(lease))).await

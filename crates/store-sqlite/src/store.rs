@@ -41,6 +41,7 @@ use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
 use parking_lot::Mutex;
 
 use crate::accept::NewNotificationRows;
+use crate::backup::UpgradeBackup;
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::executor::Executor;
@@ -55,6 +56,8 @@ use crate::writer::AckMode::{Committed, OnDisk};
 pub struct SqliteStore {
     pub(super) executor: Executor,
     pub(super) logs_changes: AtomicBool,
+    /// `None` for a store in memory.
+    pub upgrade_backup: Option<UpgradeBackup>,
     /// The nodes' shares of each send rate limit. Held in memory, because only one process has the file open, so no
     /// share needs to outlive this process.
     shares: Mutex<BTreeMap<String, PaceShares>>,
@@ -69,7 +72,7 @@ impl SqliteStore {
     /// # Errors
     /// [`OpenError`] describes the problem with the file.
     pub fn open(path: &Path, clock: Arc<dyn Clock>) -> Result<Arc<Self>, OpenError> {
-        Ok(Self::new(Executor::Threaded(ThreadedExecutor::open(path, clock)?)))
+        Ok(Self::new(Executor::Threaded(ThreadedExecutor::open(path, clock)?), Some(UpgradeBackup::of(path))))
     }
 
     /// Creates an empty store in memory, which runs each operation on the calling task.
@@ -78,11 +81,11 @@ impl SqliteStore {
     /// If memory is exhausted.
     #[must_use]
     pub fn in_memory(clock: Arc<dyn Clock>) -> Arc<Self> {
-        Self::new(Executor::Inline(Box::new(InlineExecutor::new(clock))))
+        Self::new(Executor::Inline(Box::new(InlineExecutor::new(clock))), None)
     }
 
-    fn new(executor: Executor) -> Arc<Self> {
-        Arc::new(Self { executor, logs_changes: AtomicBool::new(false), shares: Mutex::default() })
+    fn new(executor: Executor, upgrade_backup: Option<UpgradeBackup>) -> Arc<Self> {
+        Arc::new(Self { executor, logs_changes: AtomicBool::new(false), upgrade_backup, shares: Mutex::default() })
     }
 
     /// Returns how many reads and writes a store in memory has run. A store in a file does not count them.

@@ -12,6 +12,7 @@ use belfry_core::observe::certificate::{CertificateExpiry, CertificateStatus};
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::observe::{
     BounceIgnoredReason, BroadcastEvent, PauseEvent, PauseSummary, ProviderEvent, StartupInfo, TelemetryEvent,
+    UpgradeEvent,
 };
 use belfry_core::ports::StoreError;
 use belfry_core::ports::provider::UpstreamService;
@@ -67,9 +68,7 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::TrackingSkipped { cause } => {
             warn!(target: ENGINE_TARGET, fact = "tracking_skipped", cause, "engagement is not being recorded")
         }
-        TelemetryEvent::FormatRaised(format) => {
-            warn!(target: ENGINE_TARGET, fact = "store_format_raised", format = format.name(), "releases that lack the store's new format can no longer open it")
-        }
+        TelemetryEvent::Upgrade(event) => log_upgrade(event),
         TelemetryEvent::LimitReached { effect } => {
             warn!(target: ENGINE_TARGET, fact = "limit_reached", effect, "an internal limit was reached")
         }
@@ -158,6 +157,40 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::ReloadRejected { problem } => log_reload_rejected(problem),
         TelemetryEvent::HttpResponded { route, method, status, duration } => {
             log_http_response(route, method, *status, *duration)
+        }
+    }
+}
+
+fn log_upgrade(event: &UpgradeEvent) {
+    match event {
+        UpgradeEvent::Waiting { reason: why } => {
+            warn!(target: STORE_TARGET, fact = "older_node_awaited", why, "the store's format cannot be raised yet");
+        }
+        UpgradeEvent::HandOverStarted { node_count: nodes } => {
+            info!(target: STORE_TARGET, fact = "hand_over_started", nodes, "waiting for the older nodes to finish their calls");
+        }
+        UpgradeEvent::HandOverTimedOut => {
+            warn!(target: STORE_TARGET, fact = "hand_over_timed_out",
+                "engine.shutdown_grace has passed, so the calls that older nodes still have in flight count as unknown outcomes");
+        }
+        UpgradeEvent::MarkerSet => {
+            info!(target: STORE_TARGET, fact = "older_nodes_stopped", "nodes of earlier releases can no longer use the store");
+        }
+        UpgradeEvent::FormatRaised(format) => {
+            warn!(target: ENGINE_TARGET, fact = "store_format_raised", format = format.name(), "releases that lack the store's new format can no longer open it");
+        }
+        UpgradeEvent::BackedUp(Ok(file)) => {
+            warn!(target: STORE_TARGET, fact = "upgrade_backup_written", file,
+                "the earlier release can restore this backup; it is deleted after a week, or by the next erasure");
+        }
+        UpgradeEvent::BackedUp(Err(why)) => {
+            warn!(target: STORE_TARGET, fact = "upgrade_backup_failed", why, "the store's format is raised without a backup");
+        }
+        UpgradeEvent::BackupDeleted(Ok(file)) => {
+            info!(target: STORE_TARGET, fact = "upgrade_backup_deleted", file, "the backup from before the upgrade has expired");
+        }
+        UpgradeEvent::BackupDeleted(Err(why)) => {
+            warn!(target: STORE_TARGET, fact = "upgrade_backup_kept", why, "the expired backup from before the upgrade cannot be deleted");
         }
     }
 }

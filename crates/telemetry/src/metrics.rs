@@ -154,7 +154,7 @@ impl Metrics {
             | TelemetryEvent::ConnectionRevoked { .. }
             | TelemetryEvent::ConnectionFailed { .. }
             | TelemetryEvent::TrackingSkipped { .. }
-            | TelemetryEvent::FormatRaised(_)
+            | TelemetryEvent::Upgrade(_)
             | TelemetryEvent::AwaitingUpgrade { .. } => {}
             TelemetryEvent::SandboxJobFailed { job, reason, .. } => {
                 families.sandbox_failures.get_or_create(&[("kind", (*job).into()), ("reason", (*reason).into())]).inc();

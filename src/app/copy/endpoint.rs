@@ -141,7 +141,7 @@ impl Endpoint {
     }
 
     pub async fn with_history(&self, config: &Config) -> anyhow::Result<Stores> {
-        self.stores.clone().with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await
+        self.stores.clone().with_history(config, None, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await
     }
 
     pub fn redis(&self, owners: &[Owner]) -> anyhow::Result<RedisCopy> {

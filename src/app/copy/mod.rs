@@ -117,6 +117,10 @@ impl<'a> Run<'a> {
         let Opened::Locked(source) = Endpoint::open(from, id, false).await.context("--from")? else {
             anyhow::bail!("--from: there is no store at {}", endpoint::location(from));
         };
+        if let Err(error) = source.stores.refuse_older_format().await {
+            source.close().await;
+            return Err(error.context("--from"));
+        }
         Ok(Self { to, id, observer, source: *source, target: None, is_in_place })
     }
 

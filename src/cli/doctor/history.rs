@@ -23,7 +23,7 @@ const NEW_STORE_MESSAGE: &str = "the history database belongs to an existing ins
 pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenStoreError>) -> Vec<CheckResult> {
     let Some(options) = config.history.postgres_options() else { return Vec::new() };
     let probe_result = match PostgresHistory::new(&options) {
-        Ok(history) => probe_with_grants(&history).await.map_err(|error| error.to_string()),
+        Ok(history) => probe_with_grants(&history.keeping_schema()).await.map_err(|error| error.to_string()),
         Err(error) => Err(error.to_string()),
     };
     let access_check = probe_result.as_ref().ok().map(|(_, grants)| check_access(grants));

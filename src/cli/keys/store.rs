@@ -35,6 +35,9 @@ pub(super) async fn run(
     stores: &Stores,
 ) -> anyhow::Result<Exit> {
     let keys = StoredKeys { config, stores };
+    if !matches!(command, KeysCommand::List { .. }) {
+        stores.refuse_older_format().await?;
+    }
     match command {
         KeysCommand::Create(args) => {
             let settings = with_stored_settings(config, stores).await.map_err(map_store_error)?;

@@ -67,7 +67,11 @@ pub async fn run(context: &ServerContext, command: &StoreCommand) -> anyhow::Res
 async fn run_reencrypt(context: &ServerContext, args: &ReencryptArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     let options = Options { dry_run: args.dry_run, delete_unreadable: args.delete_unreadable };
-    let usage = match StoreAccess::open(&config, &args.server, "this command must run").await? {
+    let access = StoreAccess::open(&config, &args.server, "this command must run").await?;
+    if !args.dry_run {
+        access.ensure_writable().await?;
+    }
+    let usage = match access {
         StoreAccess::Api(client) => {
             let scanner = Scanner::Api(client.retrying());
             if !args.server.is_explicit() {

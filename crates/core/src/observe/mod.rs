@@ -18,6 +18,7 @@ pub mod outcomes;
 mod smtp_in;
 pub mod store_health;
 mod tracer;
+mod upgrade;
 mod workflows;
 
 use std::time::Duration;
@@ -37,6 +38,7 @@ pub use self::history::HistoryEvent;
 pub use self::maintenance::MaintenanceEvent;
 pub use self::smtp_in::SmtpEvent;
 pub use self::tracer::{AcceptTrace, MonitoringEvent, Tracer};
+pub use self::upgrade::UpgradeEvent;
 pub use self::workflows::WorkflowEvent;
 use crate::observe::flows::{FlowEvent, FlowSide};
 use crate::observe::outcome_counter::OutcomeCounter;
@@ -44,7 +46,6 @@ use crate::observe::store_health::StoreHealthEvent;
 use crate::ports::StoreError;
 use crate::ports::deliveries::QueueDepths;
 use crate::ports::provider::UpstreamService;
-use crate::store_format::StoreFormat;
 use crate::worker::WorkerRegistry;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,7 +121,7 @@ pub enum TelemetryEvent {
     TrackingSkipped {
         cause: &'static str,
     },
-    FormatRaised(StoreFormat),
+    Upgrade(UpgradeEvent),
     /// A delivery was deferred because it needs a record that a newer version wrote.
     AwaitingUpgrade {
         delivery: DeliveryId,

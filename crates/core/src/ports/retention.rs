@@ -59,4 +59,10 @@ pub trait RetentionStore: Send + Sync + 'static {
     async fn log_erasure(&self, _erasure: CompletedErasure) -> Result<(), StoreError> {
         Ok(())
     }
+
+    /// Deletes the copy of the store that was made before its format was raised, if there is one. An erasure cannot
+    /// reach into it.
+    async fn delete_upgrade_backup(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
 }

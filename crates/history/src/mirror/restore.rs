@@ -7,6 +7,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::history::HistoryStore;
 use belfry_core::ports::markers::Marker;
 use belfry_core::ports::mirror::{MirrorBatch, MirrorHeader, MirrorState};
+use belfry_core::store_format::{StoreFormat, UNFINISHED};
 use futures::{TryStreamExt as _, stream};
 
 use super::Mirror;
@@ -66,6 +67,8 @@ impl Mirror {
         for (name, value) in header.markers.iter().filter_map(|marker| marker.split_once('=')) {
             let marker = Marker::from_name(name)?;
             if !stored_markers.contains_key(&marker) && (was_empty || marker != Marker::RecordsInHistory) {
+                // The shards of an older backup have yet to go through the raise.
+                let value = if marker == StoreFormat::MARKER && !was_empty { UNFINISHED } else { value };
                 self.installation.set_marker(marker, Some(value.into())).await?;
             }
         }

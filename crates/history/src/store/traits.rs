@@ -230,6 +230,10 @@ impl RetentionStore for CombinedStore {
     async fn log_erasure(&self, erasure: CompletedErasure) -> Result<()> {
         self.live.append_change(Change::Erased(erasure)).await
     }
+
+    async fn delete_upgrade_backup(&self) -> Result<()> {
+        self.live.delete_upgrade_backup().await
+    }
 }
 
 #[async_trait]

@@ -8,9 +8,10 @@ spec:
   replicas: {{ .Values.replicas }}
   {{- end }}
   # No old pod is stopped until a new one is ready, so a version that rejects the store or configuration replaces none.
+  # The new pods start together, because after a hand-over the old ones answer 503 until they are replaced.
   strategy:
     type: RollingUpdate
-    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 100% }
   selector:
     matchLabels:
       {{- include "belfry.selector" . | nindent 6 }}
@@ -51,7 +52,7 @@ spec:
         - name: belfry
           image: "{{ required "image.repository is required: the name of the image, without its tag" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [serve]
+          args: [serve, --hand-over]
           ports:
             - { name: http, containerPort: 8090 }
             {{- if (.Values.smtp).enabled }}
@@ -117,9 +118,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: { path: /readyz, port: http }
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
-            failureThreshold: 2
+            failureThreshold: 3
           # Delays shutdown until the Service has stopped routing requests to this pod.
           lifecycle:
             preStop:
