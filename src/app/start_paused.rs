@@ -13,7 +13,6 @@ pub(super) async fn pause_everything(pauses: &PauseService, cause: &str, since: 
         set_by: "serve".into(),
         // With the time, this is a change even to a backup's identical pause, and so wins over that pause's later removal.
         reason: Some(format!("{cause} at {}", since.to_rfc3339())),
-        stored_id: None,
     };
     let is_stored = pauses.set_pause(record, None).await?.is_some();
     anyhow::ensure!(is_stored, "cannot start paused: the store already has the maximum number of pauses");

@@ -75,7 +75,7 @@ impl StoreAccess {
 pub fn map_store_error(error: StoreError) -> CommandError {
     let exit = match error {
         StoreError::Unavailable(_) => Exit::RetryLater,
-        StoreError::Corrupt(_) | StoreError::Newer(_) => Exit::Failed,
+        StoreError::Corrupt(_) => Exit::Failed,
     };
     CommandError::new(exit, error.to_string())
 }

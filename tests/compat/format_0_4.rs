@@ -245,7 +245,6 @@ pub fn replay(release: &Fixture, store: Store) {
     assert_switches_apply(&api);
     assert_guest_is_found_by_address(&api);
     change_appointments(&api, &manifest["triggers"]);
-    installation.assert_found_no_newer_record();
     installation.stop();
     assert_only_ann_is_reminded(&installation.start(SEND.start_times[0]));
 }

@@ -76,7 +76,6 @@ pub fn replay(release: &Fixture, store: Store) {
     assert_late_writes_are_ignored(&api);
     assert_support_moves_recipient(&api);
     installation.stop();
-    installation.assert_found_no_newer_record();
 
     let api = installation.start(SEND.start_times[0]);
     api.wait_for_value(path("blocked message"), "/state", "suppressed");
@@ -88,13 +87,11 @@ pub fn replay(release: &Fixture, store: Store) {
         api.wait_for_message_contents(address, 0);
     }
     installation.stop();
-    installation.assert_found_no_newer_record();
 
     let api = installation.start(END_OF_MONTH);
     for address in ["monthly@example.com", "ordered@example.com"] {
         api.wait_for_message_contents(address, 1);
     }
-    installation.assert_found_no_newer_record();
 }
 
 /// Returns the path of a waiting message that has its address, and a false attribute, from a profile.

@@ -287,12 +287,6 @@ impl Installation {
         let text = fs::read_to_string(self.path("belfry.log")).unwrap();
         text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
-
-    #[track_caller]
-    pub fn assert_found_no_newer_record(&self) {
-        let newer_record = self.log().into_iter().find(|line| line["fact"] == "store_newer_record");
-        assert_eq!(newer_record, None, "a field that this release stored is no longer known");
-    }
 }
 
 impl Drop for Installation {

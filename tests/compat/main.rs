@@ -1,5 +1,4 @@
 //! Compatibility with earlier releases: their stores still work, and their public names still exist.
-//! `newer_records` covers the other direction.
 //!
 //! Each folder in `fixtures/` was written by `scripts/release/record-compat` with the release it is named after. Do not
 //! edit or re-record one to make a test pass. The tests use only the built program (or `BELFRY_TEST_PROGRAM`), and need
@@ -18,7 +17,6 @@ mod history;
 mod installation;
 mod json;
 mod mock_provider;
-mod newer_records;
 mod procedures;
 mod program;
 mod raw_store;
@@ -45,6 +43,5 @@ fn the_scenario_emits_and_stores_the_released_names() {
     installation.stop();
     fixture::assert_none_removed(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
     stored_names::assert_same_as_released(&[Fixture::last_release()], &installation.store_file());
-    newer_records::assert_render_inputs_drop_no_field(&installation.store_file());
     procedures::assert_rotation_misses_nothing(&installation);
 }

@@ -45,9 +45,7 @@ impl Replay {
     pub fn run_and_collect(&self, fixture: &Fixture, store: Store, time: &str) -> Value {
         let mut installation = fixture.open(store);
         let api = installation.start(time);
-        let results = self.collect(&api, &fixture.read_json(store, "manifest"));
-        installation.assert_found_no_newer_record();
-        results
+        self.collect(&api, &fixture.read_json(store, "manifest"))
     }
 
     pub fn collect(&self, api: &Api, manifest: &Value) -> Value {

@@ -166,7 +166,6 @@ fn assert_works(installation: &mut Installation, api: Api, slack: &ApiStub, mani
         visit(&api, &manifest[name], "click");
         assert_run_ends_with(&api, name, &format!("plan of {name}"));
     }
-    installation.assert_found_no_newer_record();
     installation.stop();
     assert_run_ends_with(&installation.start(SEND.start_times[0]), "cy", "Reminder");
 }

@@ -101,11 +101,6 @@ impl Document for Heartbeat {
     fn retain_until(&self) -> Option<UnixMs> {
         Some(self.at.plus(STORED_LIFETIME))
     }
-
-    /// Ignores unknown fields, so that upgraded nodes are listed too. A node writes only its own heartbeat.
-    fn decode(json: &[u8]) -> Result<(Key, Self)> {
-        belfry_core::stored::decode_known_fields("a heartbeat", json)
-    }
 }
 
 /// Identifies the most recent reload request.

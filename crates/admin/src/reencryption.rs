@@ -1,5 +1,5 @@
 //! Re-encrypts the store page by page, and counts the records that need each key. Works on bytes, so it covers every
-//! kind of record, including those of newer versions (see `docs/decisions/formats.md#key-rotation-re-encrypts-bytes`).
+//! kind of record (see `docs/decisions/formats.md#key-rotation-re-encrypts-bytes`).
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -30,7 +30,7 @@ impl SupportAccess {
 
     /// A document that cannot be read allows nothing, and must not keep anyone from signing in.
     pub async fn load(vault: &Vault) -> Result<Self> {
-        match vault.get_known_fields(Self::key().key).await {
+        match vault.get(Self::key().key).await {
             Err(StoreError::Corrupt(_)) => Ok(Self::default()),
             result => Ok(result?.unwrap_or_default()),
         }

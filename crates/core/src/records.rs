@@ -263,10 +263,8 @@ impl Records {
 
     /// Decrypts and decodes a stored record.
     pub fn open<T: Record>(&self, key: Key, body: &[u8]) -> Result<Tracked<T>> {
-        let value = T::decode(&self.vault.open_record(key, body)?).map_err(|error| match error {
-            StoreError::Newer(_) => error,
-            _ => StoreError::Corrupt(format!("workflow record {key} cannot be decoded").into()),
-        })?;
+        let value = T::decode(&self.vault.open_record(key, body)?)
+            .map_err(|_| StoreError::Corrupt(format!("workflow record {key} cannot be decoded").into()))?;
         Ok(Tracked { key, saved: Some(value.clone()), value, stamp: version_stamp(body).to_vec() })
     }
 

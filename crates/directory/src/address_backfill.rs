@@ -64,7 +64,7 @@ impl Directory {
         for (tenant, environment) in (self.platform.policy)().owners(key_owners) {
             match self.index_owner(&Owner { tenant, environment }, context).await {
                 // One owner's unreadable record must not hold up the others.
-                Err(error @ (StoreError::Corrupt(_) | StoreError::Newer(_))) => self.report_failed_backfill(error),
+                Err(error @ StoreError::Corrupt(_)) => self.report_failed_backfill(error),
                 result => result?,
             }
         }

@@ -57,9 +57,7 @@ pub(super) async fn decide(
     match find_refusal(engine, candidate, class, consents).await {
         Ok(Some(DeliveryEvent::Admitted(AdmissionVerdict::Expire))) => Ok(Some(expiry_event())),
         Ok(Some(DeliveryEvent::AddressChanged(_))) if has_expired() => Ok(Some(expiry_event())),
-        Err(error) if has_expired() && !matches!(error, StoreError::Unavailable(_) | StoreError::Newer(_)) => {
-            Ok(Some(expiry_event()))
-        }
+        Err(error) if has_expired() && !matches!(error, StoreError::Unavailable(_)) => Ok(Some(expiry_event())),
         decision => decision,
     }
 }

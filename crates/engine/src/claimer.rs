@@ -207,13 +207,7 @@ async fn claim_and_start(
         // The response may have been lost after the claims were made. Retrying with the same nonce returns them.
         Err(_) => engine.deps.deliveries.claim(request).await?,
     };
-    let ClaimBatch { claims, mut next_due, has_postponed_newer } = response;
-    if has_postponed_newer {
-        let error = StoreError::Newer("a delivery or its notification");
-        engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "claim", error });
-        // The postponed deliveries used up part of the request's limit, so others may be due behind them.
-        next_due = Some(engine.deps.clock.now());
-    }
+    let ClaimBatch { claims, next_due } = response;
     let started_count = claims.len();
     if !is_isolated {
         record_backlogs(engine, lanes, &claims);

@@ -78,11 +78,8 @@ pub(super) async fn check_versions(
 ) -> Result<(), DeliveryEvent> {
     let deps = &engine.deps;
     let Some(version) = claim.collapse_versions().0 else { return Ok(()) };
-    let newest = deps
-        .deliveries
-        .newest_version(groups)
-        .await
-        .map_err(|error| engine.defer_for_unreadable(claim, "read", error))?;
+    let newest =
+        deps.deliveries.newest_version(groups).await.map_err(|error| engine.defer_for_unreadable("read", error))?;
     match check_expiry_and_stop_requests(delivery, Some(version), newest, deps.clock.now()) {
         AdmissionVerdict::Call => Ok(()),
         verdict => Err(DeliveryEvent::Admitted(verdict)),

@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Claim;
-use belfry_core::stored::newer_retry_delay;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::outcome::ThrottleScope;
 use belfry_domain::retry::MAX_RETRY_AFTER;
@@ -18,36 +16,13 @@ use crate::EngineState;
 pub(crate) const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 /// Maximum backoff for a delivery whose service is failing.
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
+pub(crate) const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 impl EngineState {
     /// Reports a failed store call, and returns the event that retries the delivery.
-    pub(crate) fn defer_for_unreadable(
-        &self,
-        claim: &Claim,
-        operation: &'static str,
-        error: StoreError,
-    ) -> DeliveryEvent {
-        let delay = self.yield_if_newer(claim, &error).unwrap_or(STORE_RETRY_DELAY);
+    pub(crate) fn defer_for_unreadable(&self, operation: &'static str, error: StoreError) -> DeliveryEvent {
         self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error });
-        self.defer_for(delay, DeferReason::Retry)
-    }
-
-    /// Reports a [`StoreError::Newer`], and defers the delivery so that an upgraded node can take it.
-    pub(crate) fn defer_for_newer_version(&self, claim: &Claim, error: StoreError) -> DeliveryEvent {
-        self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "read", error });
-        self.defer_for(self.yield_claim(claim), DeferReason::Retry)
-    }
-
-    /// If `error` is [`StoreError::Newer`], gives upgraded nodes their turn and returns how long the delivery waits.
-    pub(crate) fn yield_if_newer(&self, claim: &Claim, error: &StoreError) -> Option<Duration> {
-        matches!(error, StoreError::Newer(_)).then(|| self.yield_claim(claim))
-    }
-
-    fn yield_claim(&self, claim: &Claim) -> Duration {
-        self.deps.telemetry.record(&TelemetryEvent::AwaitingUpgrade { delivery: claim.delivery.id });
-        self.deps.deliveries.yield_to_upgraded_nodes();
-        newer_retry_delay(claim.token.fence)
+        self.defer_for(STORE_RETRY_DELAY, DeferReason::Retry)
     }
 
     pub(crate) fn defer_for(&self, delay: Duration, reason: DeferReason) -> DeliveryEvent {

@@ -55,7 +55,7 @@ async fn read_destination(engine: &EngineState, claim: &Claim, delivery: &Delive
         return Err(removed);
     };
     let stored = store.get_destinations(&owner, recipient).await;
-    let mut destinations = stored.map_err(|error| engine.defer_for_unreadable(claim, "destination", error))?;
+    let mut destinations = stored.map_err(|error| engine.defer_for_unreadable("destination", error))?;
     destinations.retain(|_, destination| destination.receives(delivery.channel, notification.brand.as_deref()));
     // Any id will do, because destinations with the same address share one delivery.
     if let Some(same) = destinations.values().find(|destination| destination.hash == delivery.address_hash) {
@@ -68,7 +68,7 @@ async fn read_destination(engine: &EngineState, claim: &Claim, delivery: &Delive
     let Some(new) = rotation_of(delivery, &destinations).filter(may_send) else { return Err(removed) };
     // One notification reaches a URL once. Of several deliveries that could move to it, the first does.
     let record = engine.deps.deliveries.without_history().read(&owner, notification.id).await;
-    let record = record.map_err(|error| engine.defer_for_unreadable(claim, "destination", error))?;
+    let record = record.map_err(|error| engine.defer_for_unreadable("destination", error))?;
     let is_taken = record.iter().flat_map(|record| &record.deliveries).any(|other| {
         let moves_first =
             other.slot < delivery.slot && rotation_of(other, &destinations).is_some_and(|next| next.hash == new.hash);

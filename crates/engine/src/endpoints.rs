@@ -55,7 +55,7 @@ impl EndpointLookup<'_> {
         let deps = &self.engine.deps;
         let (Some(name), Some(endpoints)) = (self.delivery.endpoint_name(), &deps.endpoints) else { return Ok(None) };
         let owner = Owner::from_notification(&self.claim.notification);
-        let defer = |error| self.engine.defer_for_unreadable(self.claim, "endpoint", error);
+        let defer = |error| self.engine.defer_for_unreadable("endpoint", error);
         let mut stored_endpoint = endpoints.get_cached_endpoint(&owner, name).await.map_err(defer)?;
         if let Some(cached) = &stored_endpoint
             && cached.blocking_event(self.delivery, deps.clock.now()).is_some()

@@ -14,11 +14,11 @@ use crate::deferrals::STORE_RETRY_DELAY;
 impl EngineState {
     /// Returns the event to settle instead of calling, if the escalation does not allow this stage to be sent now.
     pub(super) async fn check_escalation(&self, claim: &Claim) -> Option<DeliveryEvent> {
-        let delay = match self.decide_escalation(&claim.delivery, &claim.notification).await {
-            Ok(decision) => return decision.map(DeliveryEvent::Escalation),
-            Err(error) => self.yield_if_newer(claim, &error).unwrap_or(STORE_RETRY_DELAY),
-        };
-        (self.deps.clock.now() < claim.delivery.expires_at).then(|| self.defer_for(delay, DeferReason::Escalation))
+        match self.decide_escalation(&claim.delivery, &claim.notification).await {
+            Ok(decision) => decision.map(DeliveryEvent::Escalation),
+            Err(_) => (self.deps.clock.now() < claim.delivery.expires_at)
+                .then(|| self.defer_for(STORE_RETRY_DELAY, DeferReason::Escalation)),
+        }
     }
 
     /// Reads the earlier stages and decides. `Ok(None)` means that the delivery proceeds like any other.

@@ -61,7 +61,6 @@ async fn scan_lane(
     for _ in 0..PAGES_PER_SCAN {
         let page = engine.deps.pauses.store().list_expired(lane, engine.deps.clock.now(), cursor.as_deref()).await?;
         *cursor = page.next_cursor;
-        // A notification that a newer version wrote is left to an upgraded node.
         let readable =
             page.deliveries.into_iter().filter_map(|(delivery, notification)| Some((delivery, notification?)));
         end_deliveries(engine, readable.collect()).await?;

@@ -147,7 +147,7 @@ pub(super) async fn with_content_hash(
         let mut changed = claim.delivery.clone();
         changed.apply_address_change(AddressChange::clone(&change));
         let rendered = engine.deps.renderer.render(&changed, claim.inputs.as_deref().unwrap_or_default()).await;
-        let hash = rendered.map_err(|error| render_failure(engine, claim, error))?.hash;
+        let hash = rendered.map_err(|error| render_failure(engine, error))?.hash;
         change.content_hash = hash_with_settings(&hash, engine.policy().settings_fingerprint(&change.lane.provider));
     }
     Ok(DeliveryEvent::AddressChanged(change))

@@ -3,7 +3,6 @@
 use belfry_core::crypto::mail_origin::MailOrigin;
 use belfry_core::message::{OutgoingMessage, RenderedContent, hash_with_settings};
 use belfry_core::policy::{ConfiguredProvider, Policy};
-use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Claim;
 use belfry_core::ports::renderer::MessageRenderError;
 use belfry_domain::delivery::DeferReason;
@@ -53,12 +52,12 @@ pub(super) async fn render_message(
         )));
     };
     let renderer = &engine.deps.renderer;
-    let mut rendered = renderer.render(delivery, inputs).await.map_err(|error| render_failure(engine, claim, error))?;
+    let mut rendered = renderer.render(delivery, inputs).await.map_err(|error| render_failure(engine, error))?;
     if let RenderedContent::Push { payload, settings } = &mut rendered.message
         && settings.has_unread_badge
     {
         let filled = renderer.fill_badge(notification, delivery, payload).await;
-        *payload = filled.map_err(|error| render_failure(engine, claim, error))?;
+        *payload = filled.map_err(|error| render_failure(engine, error))?;
     }
     let policy = engine.policy();
     apply_provider_settings(&policy, provider, delivery, &rendered.hash, &mut rendered.message)?;
@@ -121,12 +120,11 @@ fn apply_provider_settings(
     Ok(())
 }
 
-pub(super) fn render_failure(engine: &EngineState, claim: &Claim, error: MessageRenderError) -> DeliveryEvent {
+pub(super) fn render_failure(engine: &EngineState, error: MessageRenderError) -> DeliveryEvent {
     match error {
         MessageRenderError::Permanent(location) => {
             DeliveryEvent::BuildFailed(Reason::with_detail(ReasonCode::RenderFailed, location))
         }
-        MessageRenderError::Store(error @ StoreError::Newer(_)) => engine.defer_for_newer_version(claim, error),
         MessageRenderError::Busy { retry_after } => engine.defer_for(retry_after, DeferReason::Retry),
         MessageRenderError::Store(_) => engine.defer_for(STORE_RETRY_DELAY, DeferReason::Retry),
     }

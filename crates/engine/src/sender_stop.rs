@@ -75,7 +75,7 @@ pub(super) async fn record_recent_send(
         at: deps.clock.now(),
     };
     let recorded = Box::pin(RecentSends::record(vault, &claim.delivery.address_hash, send)).await;
-    recorded.map_err(|error| engine.defer_for_unreadable(claim, "replies", error))
+    recorded.map_err(|error| engine.defer_for_unreadable("replies", error))
 }
 
 /// Stores the ids under which the recipient's STOP may arrive. Not retried, because receipts have them too.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_domain::{Delivery, DeliveryId};
 
@@ -37,12 +36,7 @@ pub(super) fn new_checker(deps: &EngineDeps) -> (StopChecker, StopCheckerLoop) {
 }
 
 async fn check(store: &dyn DeliveryStore, ids: &[DeliveryId]) -> Vec<StopCheck> {
-    let deliveries = match store.load(ids.to_vec()).await {
-        Ok(deliveries) => deliveries,
-        // A change that only a newer release can read may be a stop.
-        Err(StoreError::Newer(_)) => return vec![StopCheck::Stopped; ids.len()],
-        Err(_) => return vec![StopCheck::Unknown; ids.len()],
-    };
+    let Ok(deliveries) = store.load(ids.to_vec()).await else { return vec![StopCheck::Unknown; ids.len()] };
     let is_stopped = |stored: &&Delivery| stored.stop_request.is_some() || stored.is_reported_accepted();
     let stopped_ids = Vec::from_iter(deliveries.iter().filter(is_stopped).map(|stored| stored.id));
     ids.iter().map(|id| if stopped_ids.contains(id) { StopCheck::Stopped } else { StopCheck::NotStopped }).collect()

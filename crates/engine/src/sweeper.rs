@@ -121,7 +121,7 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
     let active_claims = engine.deps.deliveries.list_active_claims(MAX_WATCHED_CLAIMS).await?;
     let expired_claims = find_reclaimable_claims(watched_claims, active_claims, engine.deps.clock.monotonic());
     for batch in expired_claims.chunks(MAX_BATCH_ITEMS) {
-        let deliveries = load_claimed_deliveries(engine, batch).await?;
+        let deliveries = engine.deps.deliveries.load(batch.iter().map(|claim| claim.id).collect()).await?;
         let deliveries_by_id: HashMap<DeliveryId, Delivery> =
             deliveries.into_iter().map(|delivery| (delivery.id, delivery)).collect();
         let mut writes = Vec::new();
@@ -144,25 +144,6 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
         engine.request_isolated_claim();
     }
     Ok(())
-}
-
-/// Loads the claims' deliveries, except those that a newer version wrote, which an upgraded node reclaims.
-async fn load_claimed_deliveries(engine: &EngineState, claims: &[ActiveClaim]) -> Result<Vec<Delivery>, StoreError> {
-    let store = &engine.deps.deliveries;
-    match store.load(claims.iter().map(|claim| claim.id).collect()).await {
-        Err(error @ StoreError::Newer(_)) => {
-            engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
-        }
-        result => return result,
-    }
-    let mut deliveries = Vec::new();
-    for claim in claims {
-        match store.load(vec![claim.id]).await {
-            Err(StoreError::Newer(_)) => {}
-            result => deliveries.extend(result?),
-        }
-    }
-    Ok(deliveries)
 }
 
 /// Updates the watch list with the held claims and returns those that may be reclaimed.

@@ -169,7 +169,6 @@ fn to_outage(error: StoreError) -> StoreError {
     let reason = match error {
         StoreError::Unavailable(cause) => cause.to_string(),
         StoreError::Corrupt(cause) => cause.to_string(),
-        StoreError::Newer(_) => return error,
     };
     HistoryFault::Outage.error(&reason)
 }

@@ -138,10 +138,8 @@ impl MessageRenderer for Templates {
         let &Delivery { notification, channel, ref slot, .. } = delivery;
         let recent = self.recent_renders.as_ref().and_then(|renders| renders.take(delivery.id, inputs));
         let recent = recent.filter(|_| delivery.new_address.is_none());
-        let mut inputs = RenderInputs::from_stored(inputs).map_err(|error| match error {
-            StoreError::Newer(_) => MessageRenderError::Store(error),
-            _ => MessageRenderError::Permanent("its stored content cannot be read".into()),
-        })?;
+        let mut inputs = RenderInputs::from_stored(inputs)
+            .map_err(|_| MessageRenderError::Permanent("its stored content cannot be read".into()))?;
         inputs.apply_new_address(delivery);
         if channel == ChannelKind::Email {
             self.load_attachments(notification, &mut inputs).await?;

@@ -76,7 +76,7 @@ pub fn outbox_message(tenant: &str, to: &str) -> OutboxMessage {
 /// Builds a pause for all tenants that begins at the start of the test and never ends.
 pub fn global_pause(target: PauseTarget) -> PauseRecord {
     let pause = Pause { target, tenant: None, since: START, until: None, forced: false };
-    PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None }
+    PauseRecord { pause, set_by: "key_1".into(), reason: None }
 }
 
 pub fn device_token(name: &str) -> DeviceToken {

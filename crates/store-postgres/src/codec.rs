@@ -78,7 +78,7 @@ fn to_json(value: &impl Serialize) -> Result<String> {
     serde_json::to_string(value).map_err(|_| Error::Corrupt("a record"))
 }
 
-fn decode_json<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+fn decode_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     stored::decode("a record in Postgres", decode_text(bytes)?.as_bytes()).map_err(Error::Decode)
 }
 
@@ -104,11 +104,6 @@ impl RecordEncoder {
         let status = compressor.compress_vec(text.as_bytes(), &mut stream, FlushCompress::Finish).ok()?;
         (status == Status::StreamEnd).then(|| with_header(FORMAT_DEFLATE, text, &stream))
     }
-}
-
-/// Decodes a record without the fields that this version does not know. The result must never be written.
-pub(crate) fn decode_known_record_fields(bytes: &[u8]) -> Result<NotificationRecord> {
-    stored::decode_known_fields("a record in Postgres", decode_text(bytes)?.as_bytes()).map_err(Error::Decode)
 }
 
 pub(crate) fn decode_record(bytes: &[u8]) -> Result<NotificationRecord> {

@@ -17,7 +17,7 @@ pub(crate) enum Error {
     Timeout(&'static str),
     /// A value that could not be decoded or encoded, with a description of its kind.
     Corrupt(&'static str),
-    /// Stored JSON that is corrupt or from a newer version.
+    /// Stored JSON that cannot be decoded.
     Decode(StoreError),
     /// The database has this schema version, which is too new for this build.
     NewerSchema(i32),

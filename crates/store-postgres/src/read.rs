@@ -3,29 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
-use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{AttentionCounts, HistoryEntry, HistoryRow, RecordContent};
-use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::pool::{Param, Priority};
 use crate::store::PostgresHistory;
 use crate::{attachments, codec, sql, terms};
 
 /// Decodes the columns that every query for records starts with.
 pub(crate) fn decode_row(row: &Row) -> Result<HistoryRow> {
-    decode_row_with(row, codec::decode_record)
-}
-
-fn decode_row_with(row: &Row, decode_record: fn(&[u8]) -> Result<NotificationRecord>) -> Result<HistoryRow> {
     Ok(HistoryRow {
         position: row.try_get::<_, i64>("position")?.cast_unsigned(),
         revision: row.try_get::<_, i64>("revision")?.cast_unsigned(),
         expires_at: UnixMs(row.try_get("expires_at")?),
-        record: decode_record(row.try_get("body")?)?,
+        record: codec::decode_record(row.try_get("body")?)?,
     })
 }
 
@@ -33,11 +27,6 @@ fn decode_row_with(row: &Row, decode_record: fn(&[u8]) -> Result<NotificationRec
 /// it is looked up by id.
 pub(crate) fn readable_rows(rows: &[Row]) -> Vec<HistoryRow> {
     rows.iter().filter_map(|row| decode_row(row).ok()).collect()
-}
-
-/// Leaves out corrupt rows. A row that a newer version wrote is an error, or an erasure or a STOP would miss it.
-pub(crate) fn skip_corrupt(rows: impl Iterator<Item = Result<HistoryRow>>) -> Result<Vec<HistoryRow>> {
-    rows.filter(|row| matches!(row, Ok(_) | Err(Error::Decode(StoreError::Newer(_))))).collect()
 }
 
 /// Returns the most recently created row of each id. An id has several rows if it was reused.
@@ -110,8 +99,7 @@ impl PostgresHistory {
         let key = terms::sms_key(address_hash);
         let params: [Param<'_>; 2] = [(&key, Type::INT8), (&now.0, Type::INT8)];
         let stored_rows = self.query(Priority::Request, sql::LATEST_BY_KEY_PER_OWNER, &params).await?;
-        let mut rows =
-            skip_corrupt(stored_rows.iter().map(|row| decode_row_with(row, codec::decode_known_record_fields)))?;
+        let mut rows = readable_rows(&stored_rows);
         let is_match = |delivery: &Delivery| delivery.channel.uses_phone() && delivery.address_hash == address_hash;
         rows.retain(|row| row.record.deliveries.iter().any(is_match));
         Ok(rows)

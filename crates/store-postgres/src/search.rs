@@ -9,7 +9,7 @@ use tokio_postgres::types::Type;
 
 use crate::error::Result;
 use crate::pool::{Param, Priority, Transaction};
-use crate::read::{decode_row, skip_corrupt};
+use crate::read::readable_rows;
 use crate::sql;
 use crate::store::PostgresHistory;
 use crate::terms::Terms;
@@ -52,7 +52,7 @@ fn to_page(query: &SearchQuery, mut rows: Vec<Row>, limit: usize) -> Result<Hist
     rows.truncate(limit);
     let Some(last_row) = rows.last() else { return Ok(HistoryPage::default()) };
     let (last_position, reached_scan_limit): (i64, bool) = (last_row.try_get("position")?, last_row.try_get(4)?);
-    let mut matches = skip_corrupt(rows.iter().map(decode_row))?;
+    let mut matches = readable_rows(&rows);
     matches.retain(|row| query.matches(&row.record));
     let next_cursor = (has_extra_row || reached_scan_limit).then_some(last_position.cast_unsigned());
     Ok(HistoryPage { rows: matches, next_cursor })

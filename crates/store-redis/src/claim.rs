@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use belfry_core::loss_gate::Sending;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, ClaimToken, CollapseGroup, MAX_BATCH_ITEMS};
-use belfry_core::stored::newer_retry_delay;
 use belfry_domain::{DeliveryId, Lane, Priority, State, UnixMs};
 
 use crate::client::WaitFor;
@@ -14,7 +13,6 @@ use crate::codec::{self, Result, corrupt};
 use crate::recent_writes::TrackedClaim;
 use crate::replies;
 use crate::shard::{LaneDueState, UnconfirmedClaim};
-use crate::shard_batches::ShardBatch;
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg};
 
 /// A claim script takes no more deliveries once it has read this many bytes.
@@ -40,12 +38,6 @@ struct ShardQuota {
 /// A claim and its collapse group. Boxed because it is moved between lists.
 type ShardClaim = (Box<Claim>, Option<CollapseGroup>);
 
-/// One shard's answer to a claim request.
-struct ShardClaims {
-    claims: Vec<ShardClaim>,
-    has_postponed_newer: bool,
-}
-
 /// The results of a claim request so far. An unreachable shard must not discard the claims made in other shards: a
 /// claim that never reaches its worker is stuck until its lease expires.
 #[derive(Default)]
@@ -53,15 +45,13 @@ struct ClaimProgress {
     claims: Vec<ShardClaim>,
     /// Whether at least one shard has responded.
     any_shard_responded: bool,
-    has_postponed_newer: bool,
     failed_shards: Vec<(u16, StoreError)>,
 }
 
 impl ClaimProgress {
-    fn record(&mut self, shard: u16, result: Result<ShardClaims>, quota: &mut RemainingQuota) {
+    fn record(&mut self, shard: u16, result: Result<Vec<ShardClaim>>, quota: &mut RemainingQuota) {
         match result {
-            Ok(ShardClaims { claims, has_postponed_newer }) => {
-                self.has_postponed_newer |= has_postponed_newer;
+            Ok(claims) => {
                 self.any_shard_responded = true;
                 quota.subtract(&claims);
                 self.claims.extend(claims);
@@ -203,7 +193,7 @@ impl RedisStore {
 
     /// Builds the batch and backs off from the shards that failed. Returns a shard's error if no shard responded.
     async fn finish_claim(&self, request: &ClaimRequest, progress: ClaimProgress) -> Result<ClaimBatch> {
-        let ClaimProgress { mut claims, any_shard_responded, has_postponed_newer, failed_shards } = progress;
+        let ClaimProgress { mut claims, any_shard_responded, failed_shards } = progress;
         for (shard, error) in failed_shards {
             if !any_shard_responded {
                 return Err(error);
@@ -214,7 +204,7 @@ impl RedisStore {
         claims.sort_by_key(|(claim, _)| lane_index(claim));
         let mut claims = self.attach_newest_collapse_versions(claims).await;
         self.loss_gate.mark_outdated(&mut claims);
-        Ok(ClaimBatch { claims, next_due: self.next_due(request), has_postponed_newer })
+        Ok(ClaimBatch { claims, next_due: self.next_due(request) })
     }
 
     /// Returns `(shard, is_known_due)` for each shard that may have due work in these lanes. Shards with known due work
@@ -301,7 +291,7 @@ impl RedisStore {
         request: &ClaimRequest,
         quotas: impl Iterator<Item = (u16, &'a ShardQuota)>,
         is_retry: bool,
-    ) -> Vec<(u16, Result<ShardClaims>)> {
+    ) -> Vec<(u16, Result<Vec<ShardClaim>>)> {
         let calls = quotas
             .map(|(shard, quota)| async move { (shard, self.claim_from_shard(request, shard, quota, is_retry).await) });
         futures::future::join_all(calls).await
@@ -323,7 +313,7 @@ impl RedisStore {
         shard: u16,
         quota: &ShardQuota,
         is_retry: bool,
-    ) -> Result<ShardClaims> {
+    ) -> Result<Vec<ShardClaim>> {
         let shard_state = &self.shards[usize::from(shard)];
         let mut args = vec![
             decimal_arg(u64::from(is_retry)),
@@ -363,12 +353,7 @@ impl RedisStore {
             self.clock.monotonic(),
             parse_due_times(&lanes, request.is_isolated, due_times)?,
         );
-        let ShardClaims { mut claims, has_postponed_newer } =
-            self.decode_claims(shard, request.nonce, fences, claim_rows).await.inspect_err(|error| {
-                if let StoreError::Unavailable(_) = error {
-                    shard_state.record_unconfirmed_claim(unconfirmed_claim);
-                }
-            })?;
+        let mut claims = self.decode_claims(request.nonce, fences, claim_rows)?;
         if !is_retry {
             // The Redis client resends the script after a disconnect, and the second run can also return claims that
             // the worker has received since this request began. Drop the claims that the worker already holds.
@@ -380,46 +365,24 @@ impl RedisStore {
             let tracked_claim = TrackedClaim::new(now, claim.token, &worker, claim.delivery.send, claim.delivery.rev);
             shard_state.recent_writes.record_claim(claim.delivery.id, tracked_claim);
         }
-        Ok(ShardClaims { claims, has_postponed_newer })
+        Ok(claims)
     }
 
-    /// Decodes the claim script's reply. Deliveries that a newer version wrote are queued again at once, because an
-    /// expired lease would count as an unknown outcome.
-    async fn decode_claims(
-        &self,
-        shard: u16,
-        nonce: u64,
-        fences: redis::Value,
-        rows: redis::Value,
-    ) -> Result<ShardClaims> {
+    /// Decodes the claim script's reply.
+    fn decode_claims(&self, nonce: u64, fences: redis::Value, rows: redis::Value) -> Result<Vec<ShardClaim>> {
         let fences = codec::read_claim_fences(&replies::into_bytes(fences)?)?;
         let rows = replies::into_rows(rows)?;
         if fences.len() != rows.len() {
             return Err(corrupt("a script reply"));
         }
         let mut claims = Vec::with_capacity(fences.len());
-        let mut release = ShardBatch::new(shard, 0);
         for ((id, fence), [delivery, record]) in fences.into_iter().zip(rows) {
             let token = ClaimToken { fence, nonce };
             let delivery = replies::into_bytes(delivery)?;
-            match decode_claim(id, token, &delivery, record) {
-                Err(StoreError::Newer(_)) => {
-                    let due_at = self.clock.now().plus(newer_retry_delay(fence));
-                    self.key_names.push_delivery(id, &mut release.keys);
-                    codec::encode_release(&delivery, token, due_at)?.iter().for_each(|arg| release.args.push(arg));
-                }
-                // Skip a corrupt delivery. Failing here would leave the others claimed with it stuck until their leases
-                // expire.
-                decoded => claims.extend(self.skip_unreadable(id, decoded)),
-            }
+            // Skip a corrupt delivery. Failing here would leave the others claimed with it stuck until their leases expire.
+            claims.extend(self.skip_unreadable(id, decode_claim(id, token, &delivery, record)));
         }
-        let has_postponed_newer = release.keys.len() > 0;
-        if has_postponed_newer {
-            self.mark_outdated();
-            Box::pin(self.run_on_shards(&self.scripts.settle, &[release], WaitFor::Executed)).await.remove(0)?;
-            self.wake_shard(shard);
-        }
-        Ok(ShardClaims { claims, has_postponed_newer })
+        Ok(claims)
     }
 
     /// Attaches the newest version in each claim's collapse group, so that the worker can skip superseded deliveries.

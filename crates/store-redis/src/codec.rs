@@ -33,7 +33,6 @@ use layout::{
     FLAG_UNNEEDED, Field, ID_LEN,
 };
 
-pub(crate) use claim::encode_release;
 pub use claim::{ClaimHeader, read_claim, read_claim_fences};
 pub use delivery_body::encode_delivery_body;
 pub(crate) use header::HeaderReader;
@@ -101,9 +100,6 @@ pub(crate) fn corrupt_as_missing<T>(decoded: Result<Option<T>>) -> Result<Option
         decoded => decoded,
     }
 }
-
-/// The error for a field, name or code in a notification's record that this version does not know.
-const NEWER_RECORD: StoreError = StoreError::Newer("a delivery or its notification");
 
 /// Parses a cursor into a list that spans the shards: the shard number, a dot, and the member in hex.
 pub(crate) fn parse_shard_cursor(text: &str) -> Option<(u16, Vec<u8>)> {

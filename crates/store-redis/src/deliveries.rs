@@ -23,10 +23,6 @@ use crate::tokens::recipient_digest;
 
 #[async_trait]
 impl DeliveryStore for RedisStore {
-    fn yield_to_upgraded_nodes(&self) {
-        self.mark_outdated();
-    }
-
     async fn accept(&self, batch: Vec<PlannedNotification>) -> Result<Vec<AcceptResult>> {
         self.ensure_clock_in_sync()?;
         Ok(self.accept_all(batch, None).await?.results)
@@ -44,7 +40,7 @@ impl DeliveryStore for RedisStore {
     async fn claim(&self, request: ClaimRequest) -> Result<ClaimBatch> {
         self.ensure_clock_in_sync()?;
         if self.loss_gate.refuses_claims() {
-            return Ok(ClaimBatch { claims: Vec::new(), next_due: None, has_postponed_newer: false });
+            return Ok(ClaimBatch::default());
         }
         self.claim_over_shards(&request).await
     }

@@ -54,7 +54,7 @@ impl DueIndex for RedisStore {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let mut deliveries: Vec<Delivery> = self.load_each_delivery(&ids).await?.into_iter().flatten().collect();
+        let mut deliveries = self.load_deliveries_from_shards(&ids).await?;
         // Some deliveries may have changed state since their ids were read.
         deliveries.retain(|delivery| {
             delivery.state.is_waiting()

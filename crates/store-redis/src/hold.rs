@@ -2,7 +2,6 @@
 //! installation's copy records the time of the hold. Every shard has a copy too, because the claim script checks the
 //! hold and can read only its own hash slot.
 
-use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::holds::{HeldPage, HoldStore};
 use belfry_domain::UnixMs;
@@ -134,10 +133,7 @@ impl RedisStore {
         let delivery_values = replies::into_list(reply.next().ok_or_else(|| corrupt("a script reply"))?)?;
         for value in delivery_values {
             // An unreadable delivery stays held, and must not prevent the others from being listed.
-            match codec::read_delivery(&replies::into_bytes(value)?) {
-                Err(StoreError::Newer(_)) => page.newer_count += 1,
-                decoded => page.deliveries.extend(decoded.ok().map(|decoded| decoded.delivery)),
-            }
+            page.deliveries.extend(codec::read_delivery(&replies::into_bytes(value)?).map(|decoded| decoded.delivery));
         }
         let next_cursor = match reply.next() {
             None | Some(Value::Nil | Value::Boolean(false)) => None,

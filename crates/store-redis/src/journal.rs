@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use belfry_core::ports::StoreError;
 use belfry_core::ports::journal::{JOURNAL_LEASE, JournalBatch, JournalEntry, JournalStore};
 use belfry_domain::DeliveryId;
 use futures::future::{join_all, try_join_all};
@@ -39,7 +38,6 @@ impl JournalStore for RedisStore {
             successful_replies(join_all(shards.map(|shard| self.fetch_shard_changes(shard, sink, node))).await)?;
         Ok(JournalBatch {
             lag: shard_batches.iter().map(|batch| batch.lag).sum(),
-            newer_entries: shard_batches.iter().flat_map(|batch| batch.newer_entries.clone()).collect(),
             entries: shard_batches.into_iter().flat_map(|batch| batch.entries).collect(),
         })
     }
@@ -78,14 +76,9 @@ impl RedisStore {
         let records = if oldest_changes.is_empty() { Vec::new() } else { self.read_record_values(shard, keys).await? };
         let mut batch = JournalBatch { lag: replies::parse_i64(&lag)?.cast_unsigned(), ..JournalBatch::default() };
         for (change, values) in oldest_changes.into_iter().zip(records) {
-            let notification = values.first().cloned().unwrap_or(Value::Nil);
             // A corrupt record must not block the other changes.
-            match codec::corrupt_as_missing(read_record(values)) {
-                Err(StoreError::Newer(_)) => {
-                    batch.newer_entries.push((change, codec::read_owner(&replies::into_bytes(notification)?)?));
-                }
-                decoded => batch.entries.push((change, decoded?.map(|(record, _)| record))),
-            }
+            let record = codec::corrupt_as_missing(read_record(values))?;
+            batch.entries.push((change, record.map(|(record, _)| record)));
         }
         Ok(batch)
     }

@@ -7,6 +7,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::holds::HeldPage;
 use belfry_core::ports::pauses::{MAX_PAUSES, PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};
 use belfry_core::store_rules::devices::sortable_time;
+use belfry_core::stored;
 use belfry_domain::{Notification, NotificationId, UnixMs};
 use redis::Value;
 
@@ -20,7 +21,7 @@ use crate::store::{RedisStore, decimal_arg};
 /// it.
 fn decode_pause(value: &[u8]) -> Result<PauseRecord> {
     let (times, body) = value.split_at_checked(pause::LEN).ok_or_else(|| corrupt("a pause"))?;
-    let mut record = PauseRecord::from_stored(body)?;
+    let mut record: PauseRecord = stored::decode("a pause", body)?;
     record.pause.since = parse_start_time(&times[pause::SINCE.offset..])?;
     Ok(record)
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DueUrgency;
-use belfry_core::stored::MAX_NEWER_RETRY_DELAY;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::clock_skew::{MAX_SKEW_MS, skew_from_majority};
 use belfry_domain::{UnixMs, sha256};
@@ -27,9 +26,6 @@ const MAX_CLOCK_SAMPLE_LATENCY: Duration = Duration::from_secs(2);
 
 /// How long a delivery must have been due before nodes other than the shard's preferred node claim it.
 pub(super) const WORK_STEALING_DELAY: Duration = Duration::from_secs(2);
-
-/// How long a node counts as outdated after a delivery needed a newer version. It outlasts that delivery's wait.
-const OUTDATED_PERIOD: Duration = MAX_NEWER_RETRY_DELAY.saturating_mul(2);
 
 /// What a node reports to the presence script. The discriminant is the script argument.
 #[derive(Clone, Copy)]
@@ -120,17 +116,7 @@ impl RedisStore {
         Ok(!workers.is_empty() || replies::parse_i64(&self.client.run(call).await?)? == 1)
     }
 
-    /// Hands this node's preferred shards to the workers that are not outdated, if there are any. Otherwise this node
-    /// would always be first to claim the deliveries that it cannot send.
-    pub(super) fn mark_outdated(&self) {
-        *self.outdated_until.lock() = self.clock.monotonic() + OUTDATED_PERIOD;
-    }
-
-    fn is_outdated(&self) -> bool {
-        self.clock.monotonic() < *self.outdated_until.lock()
-    }
-
-    /// Returns the worker nodes; for a heartbeat, only those that share the shards.
+    /// Returns the worker nodes.
     async fn report_presence(&self, node: &str, action: PresenceAction) -> Result<Vec<String>> {
         let args = vec![
             self.time_arg(),
@@ -138,13 +124,8 @@ impl RedisStore {
             signed_arg(HEARTBEAT_TIMEOUT.as_millis().try_into().unwrap_or(i64::MAX)),
             signed_arg(action as i64),
             self.lock_clock_comparison().offset_ms.map(signed_arg).unwrap_or_default(),
-            signed_arg(i64::from(self.is_outdated())),
         ];
-        let keys = vec![
-            self.key_names.installation("nodes"),
-            self.key_names.installation("clocks"),
-            self.key_names.installation("outdated"),
-        ];
+        let keys = vec![self.key_names.installation("nodes"), self.key_names.installation("clocks")];
         let sent_at = self.clock.monotonic();
         let reply = self
             .client

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use belfry_core::message::attachments::AttachmentId;
-use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{LaneDepth, Owner, QueueDepths};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
@@ -22,12 +21,8 @@ impl RedisStore {
         Ok(reply)
     }
 
+    /// Loads the deliveries that exist and can be read.
     pub(super) async fn load_deliveries_from_shards(&self, ids: &[DeliveryId]) -> Result<Vec<Delivery>> {
-        self.load_each_delivery(ids).await?.into_iter().collect()
-    }
-
-    /// Loads the deliveries that exist, with an error in place of each that a newer version wrote.
-    pub(super) async fn load_each_delivery(&self, ids: &[DeliveryId]) -> Result<Vec<Result<Delivery>>> {
         let mut by_shard: BTreeMap<u16, Vec<DeliveryId>> = BTreeMap::new();
         for id in ids {
             by_shard.entry(self.key_names.shard_of(&id.0)).or_default().push(*id);
@@ -43,11 +38,8 @@ impl RedisStore {
         let mut deliveries = Vec::new();
         for (id, value) in successful_replies(futures::future::join_all(calls).await)?.into_iter().flatten() {
             if let Some(value) = replies::into_optional_bytes(value)? {
-                match codec::read_delivery(&value) {
-                    // Callers would take an omitted delivery for a purged one, and drop its receipt.
-                    Err(error @ StoreError::Newer(_)) => deliveries.push(Err(error)),
-                    decoded => deliveries.extend(self.skip_unreadable(id, decoded).map(|decoded| Ok(decoded.delivery))),
-                }
+                deliveries
+                    .extend(self.skip_unreadable(id, codec::read_delivery(&value)).map(|decoded| decoded.delivery));
             }
         }
         Ok(deliveries)

@@ -68,7 +68,7 @@ impl ScheduleStore for RedisStore {
         // Fetch one extra entry to learn whether there is another page.
         let args = vec![range_start, decimal_arg(limit + 1)];
         let entries = replies::into_list(self.run_schedule_script("list", owner, args, WaitFor::Executed).await?)?;
-        schedules::build_page(entries.into_iter().map(parse_named_entry).collect::<Result<_>>()?, limit.into())
+        Ok(schedules::build_page(entries.into_iter().map(parse_named_entry).collect::<Result<_>>()?, limit.into()))
     }
 
     async fn take_due_schedules(&self, now: UnixMs, retry_at: UnixMs, limit: u16) -> Result<DueSchedules> {

@@ -8,7 +8,7 @@ use belfry_core::loss_gate::LossGate;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::announcements::{Announcement, AnnouncementListener};
-use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::DueUrgency;
 use belfry_core::ports::markers::Markers;
 use belfry_core::ports::preferences::PreferenceRecord;
@@ -121,8 +121,6 @@ pub struct RedisStore {
     /// Whether the node's and the store's clocks are too far apart and this has been reported.
     skew_reported: AtomicBool,
     pub(super) clock_comparison: Mutex<ClockComparison>,
-    /// Until when this node leaves its shards to nodes that may run a newer version.
-    pub(super) outdated_until: Mutex<MonotonicTime>,
     /// Runs the worker that sends this node's heartbeats until the node leaves.
     pub(super) heartbeat_supervisor: Mutex<Option<Supervisor>>,
     /// Unreadable deliveries that have already been reported.
@@ -226,7 +224,6 @@ impl RedisStore {
             instance_id,
             skew_reported: AtomicBool::new(false),
             clock_comparison: Mutex::default(),
-            outdated_until: Mutex::default(),
             heartbeat_supervisor: Mutex::default(),
             reported_unreadable: Mutex::default(),
             secret: OnceLock::new(),

@@ -69,11 +69,7 @@ impl SuppressionStore for RedisStore {
     ) -> Result<PutSuppressionResult> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let stored = self.read_suppression(owner, entry.id(owner)).await?;
-            let existing = match decode_suppression(&stored) {
-                // Replacing an entry that a newer version wrote would drop what that version added.
-                Err(error @ StoreError::Newer(_)) => return Err(error),
-                decoded => decoded.ok(),
-            };
+            let existing = decode_suppression(&stored).ok();
             // The script merges only the times.
             let reply = if existing.iter().chain([entry]).all(|entry| entry.people.is_empty()) {
                 self.run_suppression_put(owner, entry, on_conflict, None).await?

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{
     ActiveClaim, ClaimToken, MarkAttemptedRequest, ReclaimRequest, RenewResult, SettleRequest, WriteResult,
 };
@@ -151,13 +150,9 @@ impl RedisStore {
         }
         let results = batch.iter().zip(replies).map(|(updated, reply)| match reply {
             Some(Value::BulkString(value)) => {
-                let decoded = codec::read_delivery(&value);
-                if let Err(StoreError::Newer(_)) = decoded {
-                    // A newer node has changed it since it was read. `NotFound` would make the caller drop its change.
-                    return Ok(WriteResult::Unavailable);
-                }
                 // A retry after a lost reply finds its own write already stored.
-                let stored_delivery = self.skip_unreadable(updated.id, decoded).map(|decoded| decoded.delivery);
+                let stored_delivery =
+                    self.skip_unreadable(updated.id, codec::read_delivery(&value)).map(|decoded| decoded.delivery);
                 Ok(match stored_delivery {
                     Some(stored_delivery) if stored_delivery == *updated => WriteResult::Done,
                     Some(stored_delivery) => WriteResult::Conflict(Box::new(stored_delivery)),
@@ -280,12 +275,7 @@ impl RedisStore {
             Value::Int(reply::STALE) => Ok(WriteResult::Stale),
             Value::Int(reply::NOT_FOUND) => Ok(WriteResult::NotFound),
             Value::BulkString(value) => {
-                let decoded = codec::read_delivery(&value);
-                if let Err(StoreError::Newer(_)) = decoded {
-                    // This node can no longer write it, as if it had lost the claim, and reports its call's outcome.
-                    return Ok(WriteResult::Stale);
-                }
-                let stored_delivery = self.skip_unreadable(id, decoded);
+                let stored_delivery = self.skip_unreadable(id, codec::read_delivery(&value));
                 Ok(stored_delivery
                     .map_or(WriteResult::NotFound, |decoded| WriteResult::Conflict(Box::new(decoded.delivery))))
             }

@@ -38,22 +38,11 @@ pub struct RawClaims {
 }
 
 impl RawClaims {
-    /// Returns the batch, and separately the claims on records that a newer version wrote.
-    ///
     /// # Errors
-    /// [`DbError::Corrupt`] if a record cannot be decoded; its lease then expires.
-    pub fn decode(self) -> Result<(ClaimBatch, Vec<(DeliveryId, ClaimToken)>)> {
-        let mut claims = Vec::with_capacity(self.claims.len());
-        let mut newer_claims = Vec::new();
-        for raw_claim in self.claims {
-            let RawClaim { id, token, .. } = raw_claim;
-            match raw_claim.decode() {
-                Err(DbError::Newer(_)) => newer_claims.push((id, token)),
-                claim => claims.push(claim?),
-            }
-        }
-        let next_due = self.next_due.map(rows::timestamp);
-        Ok((ClaimBatch { claims, next_due, has_postponed_newer: !newer_claims.is_empty() }, newer_claims))
+    /// A record cannot be decoded; its lease then expires.
+    pub fn decode(self) -> Result<ClaimBatch> {
+        let claims = self.claims.into_iter().map(RawClaim::decode).collect::<Result<_>>()?;
+        Ok(ClaimBatch { claims, next_due: self.next_due.map(rows::timestamp) })
     }
 }
 

@@ -16,8 +16,6 @@ pub enum DbError {
     WriteRefused(Unavailability),
     #[error("the store contains unreadable data: {0}")]
     Corrupt(Corruption),
-    #[error("{0} was written by a newer version of Belfry")]
-    Newer(&'static str),
 }
 
 impl From<StoreError> for DbError {
@@ -25,7 +23,6 @@ impl From<StoreError> for DbError {
         match error {
             StoreError::Unavailable(cause) => Self::Unavailable(cause),
             StoreError::Corrupt(what) => Self::Corrupt(what),
-            StoreError::Newer(what) => Self::Newer(what),
         }
     }
 }
@@ -35,7 +32,6 @@ impl From<DbError> for StoreError {
         match error {
             DbError::Unavailable(cause) | DbError::WriteRefused(cause) => Self::Unavailable(cause),
             DbError::Corrupt(what) => Self::Corrupt(what),
-            DbError::Newer(what) => Self::Newer(what),
         }
     }
 }

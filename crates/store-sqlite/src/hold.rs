@@ -6,7 +6,6 @@ use belfry_domain::UnixMs;
 use rusqlite::params;
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::DbError;
 use crate::read::ReadQueries;
 use crate::rows::{self, RawDelivery};
 use crate::sql;
@@ -107,7 +106,7 @@ impl ReadQueries<'_> {
                     cursor = WaitingCursor { lane, alone, ..WaitingCursor::START };
                 }
                 cursor = self.read_partition_page(due_by, cursor, limit, &mut page)?;
-                if page.deliveries.len() + page.newer_count == limit {
+                if page.deliveries.len() == limit {
                     page.next_cursor = Some(cursor.encode());
                     return Ok(page);
                 }
@@ -125,17 +124,13 @@ impl ReadQueries<'_> {
         page: &mut HeldPage,
     ) -> Result<WaitingCursor> {
         let WaitingCursor { lane, alone, due_at, seq } = cursor;
-        let remaining_count = i64::try_from(limit - page.deliveries.len() - page.newer_count).unwrap_or(0);
+        let remaining_count = i64::try_from(limit - page.deliveries.len()).unwrap_or(0);
         let mut statement = self.conn.prepare_cached(sql::WAITING_DUE_BY)?;
         let mut rows = statement.query(params![lane, alone, due_by, due_at, seq, remaining_count])?;
         let mut next_cursor = cursor;
         while let Some(row) = rows.next()? {
             next_cursor = WaitingCursor { due_at: row.get(0)?, seq: row.get(1)?, ..cursor };
-            match RawDelivery::from_row_at(row, 2)?.decode() {
-                // It keeps waiting, and must not prevent the others from being listed.
-                Err(DbError::Newer(_)) => page.newer_count += 1,
-                delivery => page.deliveries.push(delivery?),
-            }
+            page.deliveries.push(RawDelivery::from_row_at(row, 2)?.decode()?);
         }
         Ok(next_cursor)
     }

@@ -52,7 +52,6 @@ impl JournalStore for SqliteStore {
                 match reads.load_record(notification_seq) {
                     // Treat a corrupt record as missing, so that it does not block the other changes.
                     Err(DbError::Corrupt(_)) => batch.entries.push((change, None)),
-                    Err(DbError::Newer(_)) => batch.newer_entries.push((change, reads.load_owner(notification_seq)?)),
                     record => batch.entries.push((change, record?)),
                 }
             }

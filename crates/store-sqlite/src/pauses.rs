@@ -2,16 +2,16 @@
 
 use belfry_core::ports::holds::HeldPage;
 use belfry_core::ports::pauses::{MAX_PAUSES, PauseId, PauseRecord, PutPauseResult, WaitingPage};
+use belfry_core::stored;
 use belfry_domain::{Delivery, Notification, UnixMs};
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::DbError;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
 fn parse_pause(body: &str) -> Result<PauseRecord> {
-    Ok(PauseRecord::from_stored(body.as_bytes())?)
+    Ok(stored::decode("a pause", body.as_bytes())?)
 }
 
 impl SqliteCore {
@@ -92,10 +92,7 @@ impl ReadQueries<'_> {
         let Some(seq) = self.notification_seq(delivery.notification)? else { return Ok(None) };
         let mut statement = self.conn.prepare_cached(sql::NOTIFICATION)?;
         let body: Option<String> = statement.query_row([seq], |row| row.get("body")).optional()?;
-        match body.as_deref().map(rows::parse_notification).transpose() {
-            Err(DbError::Newer(_)) => Ok(None),
-            notification => notification,
-        }
+        body.as_deref().map(rows::parse_notification).transpose()
     }
 }
 
@@ -124,7 +121,7 @@ mod tests {
         let store = open_store();
         assert_eq!(store.get_template("before").await.unwrap(), Some(template_files("files")));
         let pause = Pause { target: PauseTarget::All, tenant: None, since: UnixMs(1), until: None, forced: false };
-        let record = PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None };
+        let record = PauseRecord { pause, set_by: "key_1".into(), reason: None };
         store.save_pause(&record).await.unwrap();
         store.close().await;
         // Reopen to read what was persisted.

@@ -190,7 +190,7 @@ impl SqliteCore {
 
     fn tombstone_record(&mut self, record: &ExpiredRecord, now: UnixMs) -> Result<()> {
         if record.dedup_until > now.0 {
-            let ExpiredBody { fingerprint } = stored::decode_known_fields("a notification", record.body.as_bytes())?;
+            let ExpiredBody { fingerprint } = stored::decode("a notification", record.body.as_bytes())?;
             let fingerprint = FingerprintColumn(fingerprint.short_hash().to_owned());
             self.conn.prepare_cached(sql::ADD_TOMBSTONE)?.execute(params![
                 notification_key(&record.id),

@@ -92,10 +92,10 @@ impl<'a> ReadQueries<'a> {
         Ok(tombstone)
     }
 
-    /// Returns a notification's owner, whichever version wrote it.
+    /// Returns a notification's owner.
     pub(super) fn load_owner(&self, seq: i64) -> Result<Owner> {
         let body: String = self.conn.prepare_cached(sql::NOTIFICATION)?.query_row([seq], |row| row.get("body"))?;
-        Ok(stored::decode_known_fields("a notification", body.as_bytes())?)
+        Ok(stored::decode("a notification", body.as_bytes())?)
     }
 
     pub(super) fn load_deliveries(&self, notification_seq: i64) -> Result<Vec<Delivery>> {
@@ -140,7 +140,7 @@ impl<'a> ReadQueries<'a> {
     pub fn receipts_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
         let mut statement = self.conn.prepare_cached(sql::RECEIPTS_OVERDUE)?;
         let deliveries = statement.query_and_then([now.0], rows::decode_delivery)?;
-        deliveries.filter(|delivery| !matches!(delivery, Err(DbError::Newer(_)))).take(limit.into()).collect()
+        deliveries.take(limit.into()).collect()
     }
 
     /// # Errors

@@ -124,7 +124,7 @@ impl ReadQueries<'_> {
         let mut statement = self.conn.prepare_cached(sql::SCHEDULES)?;
         // Fetch one extra row to learn whether there is another page.
         let rows = statement.query_map(params![owner_id, after, limit + 1], |row| Ok((row.get(0)?, row.get(1)?)))?;
-        Ok(schedules::build_page(rows.collect::<rusqlite::Result<_>>()?, limit.into())?)
+        Ok(schedules::build_page(rows.collect::<rusqlite::Result<_>>()?, limit.into()))
     }
 
     /// Returns the earliest time later than `after` at which a schedule must be checked.

@@ -97,7 +97,7 @@ impl ReadQueries<'_> {
         let mut statement = self.conn.prepare_cached(sql::DELIVERIES_OF_NOTIFICATION)?;
         for seq in notification_seqs {
             for body in statement.query_map([seq], |row| row.get::<_, String>("body"))? {
-                let StoredDelivery { channel, sms } = stored::decode_known_fields("a delivery", body?.as_bytes())?;
+                let StoredDelivery { channel, sms } = stored::decode("a delivery", body?.as_bytes())?;
                 if channel.parse().is_ok_and(ChannelKind::uses_phone) && sms.address_hash == address_hash {
                     return Ok(Some((self.load_owner(*seq)?, sms)));
                 }

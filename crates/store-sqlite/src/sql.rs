@@ -82,7 +82,6 @@ statements! {
         WHERE d.seq = ?1";
     CLAIM_DELIVERY = "UPDATE deliveries SET state = 'sending', due_at = NULL, rev = rev + 1, fence = fence + 1
         WHERE seq = ?1";
-    UNCLAIM_DELIVERY = "UPDATE deliveries SET state = 'queued', due_at = ?2, rev = rev + 1 WHERE seq = ?1";
     ADD_CLAIM = "INSERT INTO claims (id, delivery, fence, nonce, worker, lease_until, lease_ms, alone)
         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
     CLAIMS_OF_NONCE = "SELECT delivery, fence, id FROM claims WHERE nonce = ?1 AND worker = ?2 ORDER BY delivery";

@@ -131,12 +131,7 @@ impl DeliveryStore for SqliteStore {
     }
 
     async fn claim(&self, request: ClaimRequest) -> StoreResult<ClaimBatch> {
-        let (batch, newer_claims) =
-            self.executor.write(OnDisk, move |db, now| db.claim(now, &request)).await?.decode()?;
-        if batch.has_postponed_newer {
-            self.executor.write(OnDisk, move |db, now| db.postpone_newer(now, &newer_claims)).await?;
-        }
-        Ok(batch)
+        Ok(self.executor.write(OnDisk, move |db, now| db.claim(now, &request)).await?.decode()?)
     }
 
     async fn renew(&self, claims: Vec<(DeliveryId, ClaimToken)>) -> StoreResult<Vec<RenewResult>> {

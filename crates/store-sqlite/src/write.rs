@@ -6,13 +6,11 @@ use std::sync::Arc;
 use belfry_core::ports::deliveries::{
     ActiveClaim, ClaimToken, DueUrgency, MarkAttemptedRequest, ReclaimRequest, SettleRequest, WriteResult,
 };
-use belfry_core::stored::newer_retry_delay;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, DeliveryId, State, UnixMs};
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::DbError;
 use crate::rows::{self, DeliveryColumns, RawDelivery, Rollup, StateColumn, delivery_key, signed, unsigned};
 use crate::{schema, sql};
 
@@ -199,23 +197,6 @@ impl SqliteCore {
         Ok(WriteResult::Done)
     }
 
-    /// Ends claims on records that a newer version wrote, and queues the deliveries again. Their bodies are unchanged.
-    ///
-    /// # Errors
-    /// As [`SqliteCore::mark_attempted`].
-    pub fn postpone_newer(&mut self, now: UnixMs, claims: &[(DeliveryId, ClaimToken)]) -> Result<()> {
-        for (id, token) in claims {
-            let Some(row) = self.load_delivery_row(*id)?.filter(|row| row.is_held_by(*token)) else { continue };
-            self.conn
-                .prepare_cached(sql::UNCLAIM_DELIVERY)?
-                .execute([row.seq, now.plus(newer_retry_delay(token.fence)).0])?;
-            self.adjust_state_count(row.lane_id, row.state, -1);
-            self.adjust_state_count(row.lane_id, StateName::Queued, 1);
-            self.end_claim(*id)?;
-        }
-        Ok(())
-    }
-
     fn load_delivery_row(&self, id: DeliveryId) -> Result<Option<DeliveryRow>> {
         let mut statement = self.conn.prepare_cached(sql::DELIVERY_BY_ID)?;
         let query_result = statement.query_row([delivery_key(&id)], |row| {
@@ -248,10 +229,7 @@ impl SqliteCore {
     }
 
     fn conflict_result(&self, row: &DeliveryRow) -> Result<WriteResult> {
-        match self.load_delivery(row) {
-            Err(DbError::Newer(_)) => Ok(WriteResult::Stale),
-            stored => Ok(WriteResult::Conflict(Box::new(stored?))),
-        }
+        Ok(WriteResult::Conflict(Box::new(self.load_delivery(row)?)))
     }
 
     fn end_claim(&self, id: DeliveryId) -> Result<()> {

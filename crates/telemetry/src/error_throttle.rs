@@ -38,7 +38,7 @@ impl ErrorLogThrottle {
         match event {
             TelemetryEvent::StoreUnavailable { operation: _, error } => {
                 let should_log = state.store_errors.should_log(error.clone(), self.clock.monotonic());
-                state.outage_logged |= should_log && !error.is_newer_or_missing_key();
+                state.outage_logged |= should_log && !error.is_missing_key();
                 should_log
             }
             TelemetryEvent::StoreRecovered => std::mem::take(&mut state.outage_logged),

@@ -91,7 +91,7 @@ families! {
     plain store_up: Gauge = Gauge::default(), "store_available", "0 if the store's last reported status was a failure, otherwise 1";
     plain store_rollbacks: Counter = Counter::default(), "store_went_back", "Times a store shard lost acknowledged writes";
     plain lost_notifications: Counter = Counter::default(), "notifications_lost", "Notifications accepted by this node that the store has lost";
-    plain unreadable_deliveries: Counter = Counter::default(), "store_unreadable", "Corrupt deliveries, and reads of records that a newer version wrote";
+    plain unreadable_deliveries: Counter = Counter::default(), "store_unreadable", "Corrupt deliveries";
     plain missing_keys: Counter = Counter::default(), "encryption_key_missing", "Errors caused by a record whose encryption key is not configured";
     plain clock_skew: Gauge = Gauge::default(), "store_clock_skew_milliseconds", "How far the store's clock was ahead of this node's when the skew last crossed the allowed limit in either \
          direction";

@@ -72,9 +72,6 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::LimitReached { effect } => {
             warn!(target: ENGINE_TARGET, fact = "limit_reached", effect, "an internal limit was reached")
         }
-        TelemetryEvent::AwaitingUpgrade { delivery } => {
-            info!(target: ENGINE_TARGET, fact = "awaiting_upgrade", %delivery, "a delivery waits for a record that only a newer version can read")
-        }
         // A backlog of slow templates is rescheduled message by message, which would flood the log.
         TelemetryEvent::SandboxJobFailed { reason: "busy", .. } => {}
         TelemetryEvent::SandboxJobFailed { tenant, job, reason, detail } => {
@@ -201,10 +198,6 @@ fn log_settle_refused(notification: NotificationId, delivery: DeliveryId, outcom
 }
 
 fn log_store_unavailable(verb: &str, why: &StoreError) {
-    if let StoreError::Newer(_) = why {
-        warn!(target: STORE_TARGET, fact = "store_newer_record", verb, %why, "a record is left unchanged until an upgraded node takes it");
-        return;
-    }
     if why.missing_key().is_some() {
         error!(target: STORE_TARGET, fact = "encryption_key_missing", %why, "a record cannot be decrypted");
         return;

@@ -154,8 +154,7 @@ impl Metrics {
             | TelemetryEvent::ConnectionRevoked { .. }
             | TelemetryEvent::ConnectionFailed { .. }
             | TelemetryEvent::TrackingSkipped { .. }
-            | TelemetryEvent::Upgrade(_)
-            | TelemetryEvent::AwaitingUpgrade { .. } => {}
+            | TelemetryEvent::Upgrade(_) => {}
             TelemetryEvent::SandboxJobFailed { job, reason, .. } => {
                 families.sandbox_failures.get_or_create(&[("kind", (*job).into()), ("reason", (*reason).into())]).inc();
             }
@@ -245,10 +244,6 @@ impl Metrics {
     fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
         if error.missing_key().is_some() {
             self.families.missing_keys.inc();
-            return;
-        }
-        if let StoreError::Newer(_) = error {
-            self.families.unreadable_deliveries.inc();
             return;
         }
         // A history store failure does not count as an outage: sending continues, and the history store has its own

@@ -6,7 +6,6 @@ use std::sync::LazyLock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
-use belfry_core::ports::StoreError;
 use belfry_core::ports::installation::TemplateSnapshot;
 use belfry_core::stored;
 pub use belfry_domain::channel::parts::*;
@@ -131,10 +130,8 @@ impl TemplateFiles {
     /// If the snapshot was not produced by [`Self::export`], or one of its attachments is missing.
     pub fn import(snapshot: &TemplateSnapshot) -> Result<Self, TemplateImportError> {
         let invalid = |problem| TemplateImportError::Invalid(vec![problem]);
-        let mut files: Self = stored::decode("a template", snapshot.files.as_bytes()).map_err(|error| match error {
-            StoreError::Newer(_) => TemplateImportError::Retryable(error),
-            _ => invalid(template_error("", "", format!("not a valid stored template: {error}"))),
-        })?;
+        let mut files: Self = stored::decode("a template", snapshot.files.as_bytes())
+            .map_err(|error| invalid(template_error("", "", format!("not a valid stored template: {error}"))))?;
         for (path, id) in std::mem::take(&mut files.apart) {
             let Some(attachment) = snapshot.attachments.iter().find(|candidate| candidate.id == id) else {
                 return Err(invalid(template_error(&files.name, &path, "is no longer stored")));

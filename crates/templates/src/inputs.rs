@@ -78,14 +78,12 @@ pub struct DeviceSummary {
 }
 
 impl RenderInputs {
-    /// Decodes stored inputs. They can be large and are decoded for every send, so every type in them has
-    /// `deny_unknown_fields`, which costs nothing, in place of the second pass of [`stored::decode`].
+    /// Decodes stored inputs.
     ///
     /// # Errors
     /// As [`stored::decode`].
     pub fn from_stored(json: &str) -> Result<Self, StoreError> {
-        serde_json::from_str(json)
-            .map_err(|error| stored::classify_error("a notification's content", json.as_bytes(), &error))
+        stored::decode("a notification's content", json.as_bytes())
     }
 
     /// Returns the recipient of serialized inputs, and the device in this address slot.

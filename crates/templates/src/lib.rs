@@ -297,7 +297,7 @@ impl TemplateCatalog {
 /// Why a stored template version could not be imported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TemplateImportError {
-    /// Compilation timed out, or a newer version wrote the snapshot.
+    /// Compilation timed out.
     Retryable(StoreError),
     /// The data is not a valid snapshot, or does not (or no longer) compile.
     Invalid(Vec<TemplateError>),

@@ -85,11 +85,9 @@ pub fn replay(release: &Fixture, store: Store) {
     features::assert_late_broadcast_resumes(&api, path("late broadcast"));
     runs::assert_event_is_duplicate(&api, &services.broker, path("later trigger"), 1);
     installation.stop();
-    installation.assert_found_no_newer_record();
 
     let api = installation.start(NEXT_DAY);
     features::assert_invoice_reminder_is_sent(&api);
     features::assert_removed_address_gets_nothing(&api, path("message to a removed address"));
     runs::assert_batch_continues_as_planned(&api);
-    installation.assert_found_no_newer_record();
 }

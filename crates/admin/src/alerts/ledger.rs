@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
 use belfry_core::observe::incidents::{Incident, IncidentKind};
-use belfry_core::ports::StoreError;
-use belfry_domain::{Key, UnixMs};
+use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
 use super::AlertPlan;
@@ -35,16 +34,11 @@ impl Document for AlertLedger {
     fn retain_until(&self) -> Option<UnixMs> {
         None
     }
-
-    /// Ignores unknown fields, because alerts must keep working after a rollback.
-    fn decode(json: &[u8]) -> Result<(Key, Self), StoreError> {
-        serde_json::from_slice(json).map_err(|_| StoreError::Corrupt("the alert ledger".into()))
-    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct TrackedIncident {
-    /// Stored as text, so that a node can skip a kind that only a later version knows.
+    /// Stored as text, so that a node can skip a kind that an earlier release had.
     kind: String,
     #[serde(rename = "about")]
     subject: String,

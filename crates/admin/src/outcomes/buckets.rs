@@ -41,14 +41,12 @@ impl Counts for Funnels {
 
 /// Identifies one flush of one process.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub(super) struct FlushId {
     pub writer: u64,
     pub number: u64,
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub(super) struct Bucket<C> {
     pub counts: C,
     /// The last flush of each writer, oldest first.
@@ -71,11 +69,6 @@ impl<C: Counts> Bucket<C> {
 impl<C: Counts> Document for Bucket<C> {
     fn retain_until(&self) -> Option<UnixMs> {
         Some(self.expires_at)
-    }
-
-    /// A report reads many buckets, so `deny_unknown_fields` replaces the second pass that finds newer fields.
-    fn decode(json: &[u8]) -> Result<(Key, Self)> {
-        belfry_core::stored::decode_known_fields("a counter", json)
     }
 }
 

@@ -104,8 +104,7 @@ impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
             || Problem::new(Code::Unauthenticated, "The token has expired or does not belong to this recipient.");
         let parameters = RawPathParams::from_request_parts(parts, api).await.map_err(|_| invalid_token())?;
         let (_, recipient) = parameters.iter().next().ok_or_else(invalid_token)?;
-        let verification = std::future::ready(api.directory.recipient_tokens.verify(&token, recipient));
-        let grant = api.call_store("read", verification).await?.ok_or_else(invalid_token)?;
+        let grant = api.directory.recipient_tokens.verify(&token, recipient).ok_or_else(invalid_token)?;
         // All of a recipient's tokens share one rate limit.
         let rate_limit_key = RecipientRef { owner: grant.owner.clone(), recipient: recipient.to_owned() }.inbox_key();
         let limit_headers = parts.extensions.get::<RateLimitHeaders>().cloned().unwrap_or_default();

@@ -254,7 +254,7 @@ impl Api {
     /// safe to repeat.
     ///
     /// # Errors
-    /// 503 if the store is unavailable or a record is from a newer version; 500 if a record is corrupt.
+    /// 503 if the store is unavailable; 500 if a record is corrupt.
     pub fn call_store<T>(
         &self,
         operation: &'static str,
@@ -276,7 +276,7 @@ impl Api {
         // request.
         store_deadline::run(self.deps.limits.store_deadline, Box::pin(call)).map(move |result| {
             let result = result.unwrap_or_else(|| Err(self.timeout_error()));
-            if let Err(error @ (StoreError::Unavailable(_) | StoreError::Newer(_))) = &result {
+            if let Err(error @ StoreError::Unavailable(_)) = &result {
                 self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error: error.clone() });
             }
             result
@@ -314,10 +314,6 @@ pub(crate) fn store_problem(error: StoreError) -> Problem {
             Problem::new(Code::Internal, "The store contains data that cannot be read; an operator must investigate.")
         }
         StoreError::Unavailable(_) => Problem::new(Code::StoreUnavailable, describe_unavailability(&error)),
-        StoreError::Newer(_) => Problem::new(
-            Code::StoreUnavailable,
-            format!("This node cannot serve the request, because {error}. Retry when the node has been upgraded."),
-        ),
     }
 }
 

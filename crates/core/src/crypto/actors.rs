@@ -98,7 +98,7 @@ impl Vault {
             let Some((_, encoded)) = &actor.sealed else { continue };
             let ciphertext = URL_SAFE_NO_PAD.decode(encoded).unwrap_or_default();
             let json = secrets.next().flatten().and_then(|secret| secret.to_key().open_bytes(&ciphertext));
-            actor.person = json.map(|json| stored::decode_known_fields("an actor", &json)).transpose()?;
+            actor.person = json.map(|json| stored::decode("an actor", &json)).transpose()?;
             has_erased |= actor.person.is_none();
         }
         Ok(has_erased)

@@ -26,7 +26,7 @@ impl SuppressionTokens {
         Some(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(sealed)))
     }
 
-    /// Returns `None` if the token is damaged, or from another tenant, another installation or a newer version.
+    /// Returns `None` if the token is damaged, or from another tenant or installation.
     #[must_use]
     pub fn open(&self, token: &str) -> Option<SuppressionEntry> {
         let sealed = URL_SAFE_NO_PAD.decode(token.strip_prefix(PREFIX)?).ok()?;

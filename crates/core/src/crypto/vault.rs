@@ -9,9 +9,8 @@ use belfry_domain::endpoint::Endpoint;
 use belfry_domain::login_code::LoginCodeState;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use parking_lot::Mutex;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 
 use super::links::{KeyId, SealingKey};
@@ -32,11 +31,6 @@ pub(crate) const MAX_SWAP_ATTEMPTS: usize = 32;
 pub trait Document: Serialize + DeserializeOwned + Send {
     /// When the document may be deleted. `None` means never.
     fn retain_until(&self) -> Option<UnixMs>;
-
-    /// Decodes the decrypted document and the key that it was stored under.
-    fn decode(json: &[u8]) -> Result<(Key, Self)> {
-        stored::decode("a document", json)
-    }
 }
 
 impl Document for LoginCodeState {
@@ -48,21 +42,6 @@ impl Document for LoginCodeState {
 impl Document for Endpoint {
     fn retain_until(&self) -> Option<UnixMs> {
         None
-    }
-}
-
-/// A document without the fields that this version does not know. It must never be written.
-#[derive(Serialize, Deserialize)]
-#[serde(transparent)]
-struct KnownFields<T>(T);
-
-impl<T: Serialize + DeserializeOwned + Send> Document for KnownFields<T> {
-    fn retain_until(&self) -> Option<UnixMs> {
-        None
-    }
-
-    fn decode(json: &[u8]) -> Result<(Key, Self)> {
-        stored::decode_known_fields("a document", json)
     }
 }
 
@@ -176,7 +155,7 @@ impl Vault {
         if sealed.is_empty() {
             return Ok(None);
         }
-        let (stored_key, value) = T::decode(&self.decrypt(sealed)?)?;
+        let (stored_key, value) = stored::decode::<(Key, T)>("a document", &self.decrypt(sealed)?)?;
         if stored_key == key { Ok(Some(value)) } else { Err(damage_error()) }
     }
 
@@ -199,22 +178,15 @@ impl Vault {
         URL_SAFE_NO_PAD.encode(self.seal(key, value))
     }
 
-    /// Decrypts the result of [`Self::seal_token`]. `None` if the token is invalid or from a newer version.
-    pub fn open_token<T: Serialize + DeserializeOwned>(&self, key: Key, token: &str) -> Option<T> {
-        self.try_open_token(key, token).ok()?
-    }
-
-    /// Like [`Self::open_token`], but fails if the token is authentic and its claims cannot be decoded.
-    pub fn try_open_token<T: Serialize + DeserializeOwned>(&self, key: Key, token: &str) -> Result<Option<T>> {
+    /// Decrypts the result of [`Self::seal_token`]. `None` if the token is invalid.
+    pub fn open_token<T: DeserializeOwned>(&self, key: Key, token: &str) -> Option<T> {
         // If keys are configured, do not trust the installation's stored secret: anyone with a backup could forge
         // tokens with it.
         let trusted_keys = &self.keys[..(self.keys.len() - 1).max(1)];
         let sealed = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
         let plaintext = trusted_keys.iter().find_map(|sealing_key| sealing_key.open_bytes(&sealed)).unwrap_or_default();
-        match serde_json::from_slice::<(Key, &RawValue)>(&plaintext) {
-            Ok((token_key, claims)) if token_key == key => stored::decode("a token", claims.get().as_bytes()).map(Some),
-            _ => Ok(None),
-        }
+        let (token_key, claims): (Key, T) = serde_json::from_slice(&plaintext).ok()?;
+        (token_key == key).then_some(claims)
     }
 
     /// Reads a document without decrypting it. The result is empty if there is none.
@@ -224,11 +196,6 @@ impl Vault {
 
     pub async fn get<T: Document>(&self, key: Key) -> Result<Option<T>> {
         self.open(key, &self.read_sealed(key, DocumentPart::Whole).await?)
-    }
-
-    /// Like [`Self::get`], but ignores unknown fields. [`Self::update`] still refuses a document that has any.
-    pub async fn get_known_fields<T: Serialize + DeserializeOwned + Send>(&self, key: Key) -> Result<Option<T>> {
-        Ok(self.get::<KnownFields<T>>(key).await?.map(|known| known.0))
     }
 
     /// Returns the documents in the order of `keys`.
@@ -253,7 +220,7 @@ impl Vault {
         Ok((self.get_all(keys).await?.into_iter().flatten().collect(), next_cursor))
     }
 
-    /// Like [`Self::list_page`], but leaves out the documents that need a newer version or a missing key.
+    /// Like [`Self::list_page`], but leaves out the documents that need a missing key.
     pub async fn list_readable_page<T: Document>(
         &self,
         list_key: Key,
@@ -262,7 +229,7 @@ impl Vault {
     ) -> Result<(Vec<T>, Option<Key>)> {
         let (keys, next_cursor) = self.list_keys(list_key, after, limit).await?;
         let mut documents = self.get_each::<T>(keys).await;
-        documents.retain(|document| !document.as_ref().is_err_and(StoreError::is_newer_or_missing_key));
+        documents.retain(|document| !document.as_ref().is_err_and(StoreError::is_missing_key));
         Ok((documents.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?, next_cursor))
     }
 

@@ -90,7 +90,6 @@ impl<T: Document + Sync> DocumentCache<T> {
             None => read.await?.map(Arc::new),
             Some(value) => match select(read, self.clock.sleep_until(self.clock.monotonic() + SLOW_READ)).await {
                 Either::Left((Ok(document), _)) => document.map(Arc::new),
-                Either::Left((Err(error @ StoreError::Newer(_)), _)) => return Err(error),
                 _ => value,
             },
         };
@@ -170,7 +169,7 @@ impl<T: Document + Sync> DocumentCache<T> {
     /// Deletes a document and returns whether it existed. One that cannot be read is deleted too.
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<bool> {
         match self.update(owner, name, |stored| stored.take().is_some()).await {
-            Err(StoreError::Newer(_) | StoreError::Corrupt(_)) => {
+            Err(StoreError::Corrupt(_)) => {
                 self.vault.remove(self.document_key(owner, name)).await?;
                 self.changes.record_change(owner).await?;
                 Ok(true)

@@ -122,10 +122,6 @@ pub enum TelemetryEvent {
         cause: &'static str,
     },
     Upgrade(UpgradeEvent),
-    /// A delivery was deferred because it needs a record that a newer version wrote.
-    AwaitingUpgrade {
-        delivery: DeliveryId,
-    },
     /// A job for a sandbox process was killed or could not run.
     SandboxJobFailed {
         tenant: String,

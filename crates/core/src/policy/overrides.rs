@@ -54,12 +54,12 @@ impl ProviderOverrides {
     }
 
     /// Loads the overrides. If they were encrypted with a key that is no longer configured, returns an empty set, so
-    /// that the server can still start. The next override replaces the unreadable ones. Unknown fields are ignored.
+    /// that the server can still start. The next override replaces the unreadable ones.
     ///
     /// # Errors
     /// [`StoreError::Unavailable`].
     pub async fn load(vault: &Vault) -> Result<Self, StoreError> {
-        match vault.get_known_fields(Self::document_key()).await {
+        match vault.get(Self::document_key()).await {
             Err(StoreError::Corrupt(_)) => Ok(Self::default()),
             result => Ok(result?.unwrap_or_default()),
         }

@@ -51,17 +51,14 @@ impl SenderRefusals {
         derive_key(KeyKind::Document, &["providers", "sender refusals", "", ""].map(str::as_bytes))
     }
 
-    /// Loads the refusals. A document encrypted with a removed key is ignored; it expires within a minute. Unknown
-    /// fields, and refusals with an unknown cause, are ignored too.
+    /// Loads the refusals. A document encrypted with a removed key is ignored; it expires within a minute.
     ///
     /// # Errors
     /// [`StoreError::Unavailable`].
     pub async fn load(vault: &Vault) -> Result<Self, StoreError> {
-        match vault.get_known_fields::<Vec<serde_json::Value>>(Self::document_key()).await {
+        match vault.get(Self::document_key()).await {
             Err(StoreError::Corrupt(_)) => Ok(Self::default()),
-            result => {
-                Ok(Self(result?.into_iter().flatten().flat_map(serde_json::from_value::<SenderRefusal>).collect()))
-            }
+            result => Ok(result?.unwrap_or_default()),
         }
     }
 
@@ -76,8 +73,6 @@ impl SenderRefusals {
         let insert = |stored: &mut Option<Self>| stored.get_or_insert_default().insert(refusal.clone());
         match vault.update(Self::document_key().into(), insert).await {
             Err(StoreError::Corrupt(_)) => vault.remove(Self::document_key().into()).await,
-            // A refusal only opens a circuit sooner, which is not worth failing the callback for.
-            Err(StoreError::Newer(_)) => Ok(()),
             result => result,
         }
     }

@@ -111,8 +111,6 @@ pub struct ClaimBatch {
     pub claims: Vec<Claim>,
     /// When the next delivery in the requested lanes comes due, if none is left that is due now.
     pub next_due: Option<UnixMs>,
-    /// Whether any due delivery was returned to its lane, with a delay, because a newer version wrote it.
-    pub has_postponed_newer: bool,
 }
 
 /// A write under a claim. If `next` is no longer `sending`, the write ends the claim.
@@ -303,13 +301,6 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// If this store includes a [history store](super::history), returns the live store alone.
     fn live_store(&self) -> Option<&dyn DeliveryStore> {
         None
-    }
-
-    /// Lets other nodes claim first for a while, because a delivery needs a newer version than this node's.
-    fn yield_to_upgraded_nodes(&self) {
-        if let Some(live_store) = self.live_store() {
-            live_store.yield_to_upgraded_nodes();
-        }
     }
 
     /// If this store includes a history store, returns its status without calling it.

@@ -13,8 +13,6 @@ use super::StoreError;
 pub struct HeldPage {
     /// Waiting deliveries that were due by the hold's time; empty if no hold is active.
     pub deliveries: Vec<Delivery>,
-    /// How many more deliveries on this page were left out, because a newer version wrote them.
-    pub newer_count: usize,
     /// Opaque cursor for the next page; `None` on the last page.
     pub next_cursor: Option<String>,
 }

@@ -12,7 +12,6 @@ use belfry_domain::{DeliveryId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
-use super::deliveries::Owner;
 
 /// After a node fetches changes, no other node gets the same ones for this long.
 pub const JOURNAL_LEASE: Duration = Duration::from_secs(5);
@@ -66,8 +65,6 @@ pub struct JournalEntry {
 pub struct JournalBatch {
     /// The oldest entries, each with its current record if that still exists.
     pub entries: Vec<(JournalEntry, Option<NotificationRecord>)>,
-    /// The oldest entries whose record a newer version wrote, each with its owner. They are not in `entries`.
-    pub newer_entries: Vec<(JournalEntry, Owner)>,
     /// Total number of waiting entries.
     pub lag: u64,
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::StoreError;
+use super::{Corruption, StoreError};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Marker {
@@ -71,8 +71,8 @@ impl Marker {
         }
     }
 
-    /// Parses a stored name. An unknown one is [`StoreError::Newer`].
+    /// Parses a stored name. An unknown one means that a newer release has raised the store's format.
     pub fn from_name(name: &str) -> Result<Self, StoreError> {
-        Self::ALL.into_iter().find(|marker| marker.name() == name).ok_or(StoreError::Newer("this store"))
+        Self::ALL.into_iter().find(|marker| marker.name() == name).ok_or(StoreError::Corrupt(Corruption::NewerFormat))
     }
 }

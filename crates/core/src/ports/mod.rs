@@ -55,10 +55,6 @@ pub enum StoreError {
     /// Stored bytes cannot be decoded; an operator must investigate.
     #[error("the store contains unreadable data: {0}")]
     Corrupt(Corruption),
-    /// A record, of the kind named, has a field or variant that this version does not know. It must be left unchanged,
-    /// and whatever depends on it waits for an upgraded node. HTTP responds with 503.
-    #[error("{0} was written by a newer version of Belfry")]
-    Newer(&'static str),
 }
 
 /// The cause of a [`StoreError::Unavailable`].
@@ -81,6 +77,8 @@ impl<T: Into<Box<str>>> From<T> for Unavailability {
 pub enum Corruption {
     #[error("a record is encrypted with key {0}, which is not in encryption.keys_file")]
     MissingKey(KeyId),
+    #[error("this store was written by a newer version of Belfry; upgrade this node")]
+    NewerFormat,
     #[error("{0}")]
     Other(Box<str>),
 }
@@ -104,10 +102,10 @@ impl StoreError {
         if let Self::Corrupt(Corruption::MissingKey(key)) = self { Some(*key) } else { None }
     }
 
-    /// Whether the record may be intact, but needs a newer version or another encryption key.
+    /// Whether the record may be intact, but needs another encryption key.
     #[must_use]
-    pub fn is_newer_or_missing_key(&self) -> bool {
-        matches!(self, Self::Newer(_)) || self.missing_key().is_some()
+    pub fn is_missing_key(&self) -> bool {
+        self.missing_key().is_some()
     }
 
     /// Treats a record whose key is missing as absent; for use with [`Result::or_else`].

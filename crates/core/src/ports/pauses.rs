@@ -8,11 +8,9 @@ use belfry_domain::key::{KeyKind, ParseIdError, derive_key};
 use belfry_domain::pause::Pause;
 use belfry_domain::{Delivery, Key, Notification, UnixMs};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::StoreError;
 use super::due::DueIndex;
-use crate::stored::decode_known_fields;
 
 /// Maximum number of pauses per installation; each is checked before every provider call.
 pub const MAX_PAUSES: usize = 256;
@@ -28,41 +26,17 @@ pub struct PauseRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "why")]
     pub reason: Option<String>,
-    /// Set if the stored target is unknown to this version, so that the id cannot be derived from `pause`.
-    #[serde(skip)]
-    pub stored_id: Option<PauseId>,
 }
 
 impl PauseRecord {
-    /// Decodes a stored pause. Unknown fields are ignored, and an unknown target is read as `all`: applying a pause too
-    /// widely only makes deliveries wait, whereas a node that cannot read the list misses later pauses.
-    ///
-    /// # Errors
-    /// As [`crate::stored::decode`].
-    pub fn from_stored(json: &[u8]) -> Result<Self, StoreError> {
-        match decode_known_fields("a pause", json) {
-            Err(error @ StoreError::Newer(_)) => Self::from_unknown_target(json).ok_or(error),
-            decoded => decoded,
-        }
-    }
-
-    fn from_unknown_target(json: &[u8]) -> Option<Self> {
-        let mut stored: Value = serde_json::from_slice(json).ok()?;
-        let pause = stored.get_mut("pause")?.as_object_mut()?;
-        let kind = pause.insert("what".into(), "all".into())?;
-        let name = pause.remove("name").unwrap_or_default();
-        let record: Self = serde_json::from_slice(stored.to_string().as_bytes()).ok()?;
-        let id = PauseId::derive(kind.as_str()?, name.as_str(), record.pause.tenant.as_deref());
-        Some(Self { stored_id: Some(id), ..record })
-    }
-
     /// Returns the id, derived from the target and the tenant (if any), so a later pause of the same target replaces
     /// the earlier one.
     #[must_use]
     pub fn id(&self) -> PauseId {
         let Pause { target, tenant, .. } = &self.pause;
         let target = target.to_stored();
-        self.stored_id.unwrap_or_else(|| PauseId::derive(target.kind(), target.name(), tenant.as_deref()))
+        let parts = [target.kind(), target.name().unwrap_or(""), tenant.as_deref().unwrap_or("")];
+        PauseId(derive_key(KeyKind::Pause, &parts.map(str::as_bytes)))
     }
 }
 
@@ -72,10 +46,6 @@ pub struct PauseId(pub Key);
 
 impl PauseId {
     pub const PREFIX: &'static str = "pau_";
-
-    fn derive(kind: &str, name: Option<&str>, tenant: Option<&str>) -> Self {
-        Self(derive_key(KeyKind::Pause, &[kind, name.unwrap_or(""), tenant.unwrap_or("")].map(str::as_bytes)))
-    }
 }
 
 impl fmt::Display for PauseId {
@@ -145,7 +115,7 @@ mod tests {
 
     fn pause_record(target: PauseTarget) -> PauseRecord {
         let pause = Pause { target, tenant: None, since: UnixMs(1), until: None, forced: false };
-        PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None }
+        PauseRecord { pause, set_by: "key_1".into(), reason: None }
     }
 
     #[test]
@@ -161,10 +131,7 @@ mod tests {
             assert_eq!(malformed_id.parse::<PauseId>(), Err(ParseIdError), "{malformed_id}");
         }
         let later_pause = Pause { since: UnixMs(9), until: Some(UnixMs(10)), forced: true, ..record.pause.clone() };
-        assert_eq!(
-            PauseRecord { pause: later_pause, set_by: "key_2".into(), reason: Some("x".into()), stored_id: None }.id(),
-            id
-        );
+        assert_eq!(PauseRecord { pause: later_pause, set_by: "key_2".into(), reason: Some("x".into()) }.id(), id);
         let tenant_pause = Pause { tenant: Some("acme".into()), ..record.pause.clone() };
         assert_ne!(PauseRecord { pause: tenant_pause, ..record.clone() }.id(), id);
         assert_ne!(pause_record(PauseTarget::Template("marketing".into())).id(), id);

@@ -38,7 +38,7 @@ impl DuplicateRequest {
         format_line(self.at, self.entry_point, self.requested_by.as_deref())
     }
 
-    /// Parses a stored line. `None` for an entry point that only a newer version knows.
+    /// Parses a stored line.
     #[must_use]
     pub fn parse_line(line: &str) -> Option<Self> {
         let mut parts = line.splitn(3, ' ');

@@ -157,7 +157,7 @@ impl PreferenceService {
             (preferences != Preferences::default()).then_some(preferences)
         };
         match (self.swap(scope, actor, clear).await, scope.recipient_ref()) {
-            (Err(StoreError::Corrupt(_) | StoreError::Newer(_)), Some(recipient)) if scope.workspace.is_none() => {
+            (Err(StoreError::Corrupt(_)), Some(recipient)) if scope.workspace.is_none() => {
                 self.store.remove_preferences(&recipient).await?;
                 self.settle_former_addresses(&recipient).await.map(drop)
             }
@@ -220,7 +220,7 @@ fn contention_error() -> StoreError {
 }
 
 fn absent_if_unreadable<T: Default>(error: StoreError) -> Result<T> {
-    if matches!(error, StoreError::Corrupt(_) | StoreError::Newer(_)) { Ok(T::default()) } else { Err(error) }
+    if matches!(error, StoreError::Corrupt(_)) { Ok(T::default()) } else { Err(error) }
 }
 
 fn is_too_large(preferences: &Preferences) -> bool {

@@ -96,7 +96,7 @@ impl PreferenceService {
     pub async fn erase(&self, recipient: &RecipientRef) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let record = match self.read(recipient).await {
-                Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {
+                Err(StoreError::Corrupt(_)) => {
                     return self.store.remove_preferences(recipient).await;
                 }
                 result => result?,

@@ -54,7 +54,7 @@ impl RecipientService {
         for (tenant, environment) in (self.platform.policy)().owners(key_owners) {
             match self.check_owner(&Owner { tenant, environment }, context).await {
                 // One owner's unreadable record must not hold up the others. The next start tries it again.
-                Err(error @ (StoreError::Corrupt(_) | StoreError::Newer(_))) => self.report_failed_check(error),
+                Err(error @ StoreError::Corrupt(_)) => self.report_failed_check(error),
                 result => result?,
             }
         }

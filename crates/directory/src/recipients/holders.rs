@@ -104,7 +104,7 @@ impl RecipientService {
     async fn holders_of_each(&self, owner: &Owner, addresses: &[&str]) -> Vec<Result<Vec<String>>> {
         match holders_of(&*self.store, owner, addresses).await {
             Ok(holders) => holders.into_iter().map(Ok).collect(),
-            Err(StoreError::Corrupt(_) | StoreError::Newer(_)) if addresses.len() > 1 => {
+            Err(StoreError::Corrupt(_)) if addresses.len() > 1 => {
                 let mut results = Vec::new();
                 for address in addresses.chunks(1) {
                     results.push(holders_of(&*self.store, owner, address).await.map(|holders| holders.concat()));

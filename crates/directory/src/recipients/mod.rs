@@ -80,7 +80,7 @@ impl RecipientService {
                 self.preferences.remember_addresses(&recipient, &profile).await?;
                 self.preferences.keep_opt_outs_at_addresses(&recipient, &profile).await?;
             }
-            Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {}
+            Ok(None) | Err(StoreError::Corrupt(_)) => {}
             Err(error) => return Err(error),
         }
         self.store.remove_recipient(owner, id).await

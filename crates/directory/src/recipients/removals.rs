@@ -27,7 +27,7 @@ impl RecipientService {
     pub async fn note_deletion(&self, owner: &Owner, id: &str) -> Result<()> {
         let owned_since = match self.get_recipient(owner, id).await {
             Ok(stored) => stored.and_then(|stored| stored.profile.owned_since()).filter(|_| !is_guest(id)),
-            Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => None,
+            Err(StoreError::Corrupt(_)) => None,
             Err(error) => return Err(error),
         };
         // The addresses stay, because a receipt outlives a deletion and must still not go to one of them.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
-use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
@@ -83,29 +82,27 @@ impl RecipientTokens {
     }
 
     /// Returns what `token` allows, if it was issued for this recipient and has not expired.
-    ///
-    /// # Errors
-    /// [`StoreError::Newer`] if the token has a claim that this version does not know, which may restrict it.
-    pub fn verify(&self, token: &str, recipient: &str) -> Result<Option<TokenGrant>, StoreError> {
+    #[must_use]
+    pub fn verify(&self, token: &str, recipient: &str) -> Option<TokenGrant> {
         let claims = if let Some(ciphertext) = token.strip_prefix(INBOX_TOKEN_PREFIX) {
-            let claims = self.vault.try_open_token(inbox_token_key(recipient), ciphertext)?;
+            let claims = self.vault.open_token(inbox_token_key(recipient), ciphertext);
             claims.map(|(tenant, environment, expires_at)| {
                 ((tenant, environment, expires_at, BTreeSet::from([TokenScope::Inbox])), None, None)
             })
         } else if let Some(ciphertext) = token.strip_prefix(RECIPIENT_TOKEN_PREFIX) {
-            if let Some(claims) = self.vault.try_open_token(recipient_token_key(recipient), ciphertext)? {
+            if let Some(claims) = self.vault.open_token(recipient_token_key(recipient), ciphertext) {
                 Some((claims, None, None))
-            } else if let Some((claims, brand)) = self.vault.try_open_token(brand_token_key(recipient), ciphertext)? {
+            } else if let Some((claims, brand)) = self.vault.open_token(brand_token_key(recipient), ciphertext) {
                 Some((claims, brand, None))
             } else {
-                self.vault.try_open_token(app_token_key(recipient), ciphertext)?
+                self.vault.open_token(app_token_key(recipient), ciphertext)
             }
         } else {
             None
         };
-        let Some(((tenant, environment, expires_at, scopes), brand, app)) = claims else { return Ok(None) };
+        let ((tenant, environment, expires_at, scopes), brand, app) = claims?;
         let grant = TokenGrant { owner: Owner { tenant, environment }, scopes, brand, app, expires_at };
-        Ok((self.clock.now() < grant.expires_at).then_some(grant))
+        (self.clock.now() < grant.expires_at).then_some(grant)
     }
 }
 

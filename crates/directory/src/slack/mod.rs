@@ -83,7 +83,7 @@ impl SlackService {
 
     /// Uses up a state. Returns `None` if it is invalid, expired or used.
     pub async fn redeem(&self, state: &str) -> Result<Option<OAuthState>, StoreError> {
-        let state = self.platform.vault.try_open_token::<OAuthState>(state_key(), state)?;
+        let state = self.platform.vault.open_token::<OAuthState>(state_key(), state);
         let Some(state) = state.filter(|state| self.platform.clock.now() < state.expires_at) else { return Ok(None) };
         let key = state.connection.owner.definition_key("used slack state", &[&state.nonce.to_string()]);
         let nonce = self.platform.rng.next_u64();

@@ -55,7 +55,7 @@ impl Admitted {
                     return Err(Box::pin(removals::with_content_hash(engine, claim, change)).await?);
                 }
                 Ok(Some(event)) => return Err(event),
-                Err(error) => return Err(engine.defer_for_unreadable(claim, "read", error)),
+                Err(error) => return Err(engine.defer_for_unreadable("read", error)),
             }
         }
         if let Some(membership) = delivery.pending_digest() {

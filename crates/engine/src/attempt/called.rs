@@ -5,10 +5,8 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
-use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::provider::CallContext;
-use belfry_core::stored::newer_retry_delay;
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::outcome::ThrottleScope;
@@ -18,6 +16,7 @@ use futures::FutureExt;
 
 use super::{Attempt, Prepared};
 use crate::caps::CapReservations;
+use crate::deferrals::MAX_BACKOFF;
 use crate::devices::PushCall;
 use crate::endpoints::EndpointLookup;
 use crate::refusals::CallRefusals;
@@ -122,14 +121,13 @@ impl<'c, 'a> Called<'c, 'a> {
     fn defer_for_store_error(&self, outcome: &Outcome) -> Option<DeliveryEvent> {
         let &Attempt { engine, claim, .. } = self.prepared.attempt;
         let error = self.context.store_error.get()?.clone();
-        if matches!(error, StoreError::Newer(_)) {
-            return Some(engine.defer_for_newer_version(claim, error));
-        }
         let operation = self.delivery.channel.name();
         engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error });
         let is_first_unknown =
             matches!(outcome, Outcome::Unknown { .. }) && !self.delivery.this_send_may_have_arrived();
-        (!is_first_unknown).then(|| engine.defer_for(newer_retry_delay(claim.token.fence), DeferReason::Retry))
+        // The fence grows with every claim, so the delay doubles each time.
+        let delay = Duration::from_secs(1 << claim.token.fence.clamp(1, 16)).min(MAX_BACKOFF);
+        (!is_first_unknown).then(|| engine.defer_for(delay, DeferReason::Retry))
     }
 
     /// Updates every circuit and tracker. They can reinterpret the outcome, as when a refusal is the account's fault.

@@ -55,7 +55,7 @@ async fn run(engine: SharedState, Task { claim, claimed_when, consent, lease_gua
         Err(DeliveryEvent::Admitted(AdmissionVerdict::Expire)) => {
             let decision = Box::pin(admission::decide(&engine, (&*claim).into(), &class, &*consent.await)).await;
             let event = decision.map(|event| event.unwrap_or(DeliveryEvent::Released));
-            Err(event.unwrap_or_else(|error| engine.defer_for_unreadable(&claim, "read", error)).into())
+            Err(event.unwrap_or_else(|error| engine.defer_for_unreadable("read", error)).into())
         }
         Err(event) => Err(NoCall::Settle(event)),
     };

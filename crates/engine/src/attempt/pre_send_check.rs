@@ -289,7 +289,7 @@ mod tests {
         cache.refresh().now_or_never().unwrap().unwrap();
         assert!(gate.allows_call(), "reloading an unchanged list keeps the gate open");
         let pause = Pause { target: PauseTarget::All, tenant: None, since: UnixMs(1), until: None, forced: false };
-        store.0.lock().push(PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None });
+        store.0.lock().push(PauseRecord { pause, set_by: "key_1".into(), reason: None });
         assert!(gate.allows_call(), "the new pause has not been loaded yet");
         cache.refresh().now_or_never().unwrap().unwrap();
         assert!(!gate.allows_call());

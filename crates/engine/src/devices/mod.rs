@@ -59,7 +59,7 @@ impl DeviceLookup<'_> {
             self.claim.inputs.as_deref().and_then(|inputs| deps.renderer.planned_device(inputs, &self.delivery.slot));
         let Some(planned_device) = planned_device else { return Ok(None) };
         let stored = deps.recipients.get_device(&self.owner(), &planned_device.device).await;
-        let selection = match stored.map_err(|error| self.engine.defer_for_unreadable(self.claim, "device", error))? {
+        let selection = match stored.map_err(|error| self.engine.defer_for_unreadable("device", error))? {
             Some(device) => self.select_token(planned_device.clone(), device),
             None if planned_device.activity.is_some() && Box::pin(self.ends_live_activity()).await? => {
                 return Ok(None);
@@ -79,7 +79,7 @@ impl DeviceLookup<'_> {
     async fn ends_live_activity(&self) -> Result<bool, DeliveryEvent> {
         let (Some(inputs), None) = (&self.claim.inputs, &self.delivery.original_address_hash) else { return Ok(false) };
         let rendered = self.engine.deps.renderer.render(self.delivery, inputs).await;
-        Ok(rendered.map_err(|error| render_failure(self.engine, self.claim, error))?.message.ends_live_activity())
+        Ok(rendered.map_err(|error| render_failure(self.engine, error))?.message.ends_live_activity())
     }
 
     /// Like [`Self::resolve`], for the device that replaces the planned one, if any does.
@@ -88,7 +88,7 @@ impl DeviceLookup<'_> {
         mut planned_device: PlannedDevice,
     ) -> Result<Option<ResolvedDevice>, DeliveryEvent> {
         let replacement = self.find_replacement(&planned_device).await;
-        let replacement = replacement.map_err(|error| self.engine.defer_for_unreadable(self.claim, "device", error))?;
+        let replacement = replacement.map_err(|error| self.engine.defer_for_unreadable("device", error))?;
         let Some(device) = replacement else { return Ok(None) };
         let groups = device_groups(&self.claim.notification, &device, &self.engine.deps.secret);
         check_versions(self.engine, self.claim, self.delivery, groups).await?;

@@ -32,7 +32,7 @@ impl CombinedStore {
             }
             call.await.map_err(|error| match error {
                 StoreError::Unavailable(reason) => HistoryFault::Outage.error(&reason.to_string()),
-                StoreError::Corrupt(_) | StoreError::Newer(_) => error,
+                StoreError::Corrupt(_) => error,
             })
         };
         self.breaker.call(call_kind, guarded_call).await

@@ -10,7 +10,6 @@ use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::due::Work;
 use belfry_core::ports::records::{Due, RecordWrite, StoredRecord, TakeDueRequest, Transaction, WorkQueue};
 use belfry_core::records::{Result, Tracked};
-use belfry_core::stored::MAX_NEWER_RETRY_DELAY;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::Key;
 use futures::future::BoxFuture;
@@ -82,9 +81,8 @@ impl Inboxes {
 
     /// Runs the work of one partition's due records. If it meets an unreadable record, they make way for the others.
     async fn postpone_if_unreadable(&self, records: Vec<&StoredRecord>, work: BoxFuture<'_, Result<()>>) -> Result<()> {
-        let (error, delay) = match work.await {
-            Err(error @ StoreError::Corrupt(_)) => (error, UNREADABLE_RETRY_DELAY),
-            Err(error @ StoreError::Newer(_)) => (error, MAX_NEWER_RETRY_DELAY),
+        let error = match work.await {
+            Err(error @ StoreError::Corrupt(_)) => error,
             result => return result,
         };
         self.records.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "inbox", error });
@@ -94,7 +92,7 @@ impl Inboxes {
                 key: *key,
                 expected_stamp: version_stamp(body).to_vec(),
                 body: body.clone(),
-                due: Some(Due { queue: WorkQueue::Inbox, at: self.now().plus(delay) }),
+                due: Some(Due { queue: WorkQueue::Inbox, at: self.now().plus(UNREADABLE_RETRY_DELAY) }),
                 leave_lists: Vec::new(),
                 join_lists: Vec::new(),
             });

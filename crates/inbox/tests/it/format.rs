@@ -1,10 +1,8 @@
 //! Pins the stored format. A released line of `format.jsonl` must stay readable.
 
 use belfry_core::crypto::vault::Vault;
-use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
-use belfry_core::ports::documents::version_stamp;
-use belfry_core::ports::records::{RecordStore as _, RecordWrite, TakeDueRequest, Transaction, WorkQueue};
+use belfry_core::ports::records::{RecordStore as _, TakeDueRequest, WorkQueue};
 use belfry_domain::UnixMs;
 use belfry_inbox::{AddResult, WithdrawalScope};
 use belfry_test_support::policy::DAY;
@@ -12,7 +10,7 @@ use belfry_test_support::policy::DAY;
 use crate::harness::{HOUR, Harness, ann, id};
 
 #[tokio::test]
-async fn the_format_is_stable_and_unknown_fields_are_detected() {
+async fn the_format_is_stable() {
     let harness = Harness::new();
     harness.clock.advance(UnixMs(4_000_000_000_000).since(harness.clock.now()));
     let node = harness.node();
@@ -40,20 +38,4 @@ async fn the_format_is_stable_and_unknown_fields_are_detected() {
     lines.push(open(head, &harness.get_records(vec![head]).await.remove(0).unwrap()));
     lines.sort();
     assert_eq!(lines, Vec::from_iter(include_str!("format.jsonl").lines()));
-
-    for record in stored {
-        let newer = open(record.key, &record.body).replacen(":{", r#":{"new":0,"#, 1);
-        let write = RecordWrite {
-            key: record.key,
-            expected_stamp: version_stamp(&record.body).to_vec(),
-            body: vault.seal_record(record.key, newer.as_bytes()),
-            due: None,
-            leave_lists: Vec::new(),
-            join_lists: Vec::new(),
-        };
-        harness.commit_records(vec![Transaction { writes: vec![write], counters: Vec::new() }]).await.unwrap();
-    }
-    for number in 0..4 {
-        assert!(matches!(node.find(&ann(), &[id(number)]).await, Err(StoreError::Newer(_))));
-    }
 }

@@ -207,9 +207,6 @@ impl DigestService {
                 return Ok((id, moved_record.filter(has_ended).map(|record| (record, None))));
             };
             let inputs = deliveries.without_history().get_inputs(record.notification.id).await?;
-            if let Some(Err(error @ StoreError::Newer(_))) = inputs.as_deref().map(RenderInputs::from_stored) {
-                return Err(error);
-            }
             Ok((id, Some((record, inputs))))
         };
         let mut reads = stream::iter(ids).map(read_item).buffer_unordered(MAX_CONCURRENT_READS);

@@ -95,7 +95,7 @@ impl DigestWorker {
             true => FlushOutcome::RetryLater,
             false => match self.service.flush_slot(&due_slot).await {
                 // An unreadable slot must not block the other slots.
-                Err(error @ (StoreError::Corrupt(_) | StoreError::Newer(_))) => {
+                Err(error @ StoreError::Corrupt(_)) => {
                     self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "digests", error });
                     FlushOutcome::RetryLater
                 }

@@ -178,8 +178,7 @@ impl Publisher {
 
     async fn read_journal(&self, kind: SinkEventKind, is_retry: bool, batch: &mut Batch) -> Result<(), StoreError> {
         let Some(journal_name) = kind.journal_name(&self.sink_name) else { return Ok(()) };
-        let JournalBatch { entries: mut changes, newer_entries, lag } =
-            self.journal.fetch_changes(&journal_name, &self.node).await?;
+        let JournalBatch { entries: mut changes, lag } = self.journal.fetch_changes(&journal_name, &self.node).await?;
         batch.lag += lag;
         if changes.iter().any(|(_, record)| record.is_none()) {
             HistoryUsage::ensure_visible(&*self.deliveries, &self.platform, "the sink would lose events").await?;
@@ -193,12 +192,6 @@ impl Publisher {
         let is_receipt = kind != SinkEventKind::Delivery;
         let is_subscribed =
             |change: &JournalEntry| is_receipt || self.states.is_empty() || self.states.contains(&change.state);
-        for (change, owner) in newer_entries {
-            if owner.in_generation(0) == self.owner && is_subscribed(&change) {
-                return Err(StoreError::Newer("a delivery or its notification"));
-            }
-            batch.removable.push(EventLocation::Journal(kind, change));
-        }
         let mut missing_ids = Vec::new();
         for (change, record) in changes.into_iter().take(MAX_PUBLISH_BATCH) {
             let matches_filter = is_subscribed(&change);

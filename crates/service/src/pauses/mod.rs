@@ -177,7 +177,7 @@ impl PauseService {
                 );
             }
             let pause = Pause { target: target?, tenant, since, until, forced };
-            Some(PauseRecord { pause, set_by: actor_id.to_owned(), reason: request.why, stored_id: None })
+            Some(PauseRecord { pause, set_by: actor_id.to_owned(), reason: request.why })
         })
     }
 

@@ -41,7 +41,7 @@ impl ErasureStep<'_> {
         {
             match self.erase_from_holders(index_cursor).await {
                 // A scan does not need the unreadable part of the index.
-                Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {}
+                Err(StoreError::Corrupt(_)) => {}
                 result => return result,
             }
         }

@@ -25,12 +25,7 @@ impl PrivacyService {
     pub async fn remove_from_schedules(&self, owner: &Owner, person: &str) -> Result<()> {
         let mut after = None;
         loop {
-            let page = match self.schedules.list_schedules(owner, after.as_deref(), MAX_SCHEDULE_PAGE_SIZE).await {
-                // After a rollback, a newer release's schedule can be neither listed nor removed. It must not block
-                // every deletion, and the note of the deletion still keeps a schedule from storing the person again.
-                Err(StoreError::Newer(_)) => return Ok(()),
-                page => page?,
-            };
+            let page = self.schedules.list_schedules(owner, after.as_deref(), MAX_SCHEDULE_PAGE_SIZE).await?;
             for schedule in &page.schedules {
                 self.remove_from_schedule(schedule, person).await?;
                 store_deadline::renew();

@@ -206,7 +206,7 @@ impl ReplyService {
     async fn load_trigger(&self, record: &NotificationRecord) -> Result<Option<RunTrigger>> {
         let Some(origin) = &record.notification.workflow else { return Ok(None) };
         match self.workflows.get()?.trigger_of_run(origin.run).await {
-            Err(error @ StoreError::Corrupt(_)) if !error.is_newer_or_missing_key() => Ok(None),
+            Err(error @ StoreError::Corrupt(_)) if !error.is_missing_key() => Ok(None),
             trigger => trigger,
         }
     }

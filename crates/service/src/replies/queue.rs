@@ -66,7 +66,7 @@ impl ReplyService {
         self.platform.vault.replace(entry.key(sink), keep_first).await
     }
 
-    /// Leases and loads waiting replies. One that needs a missing key or a newer version stays.
+    /// Leases and loads waiting replies. One that needs a missing key stays.
     pub(crate) async fn fetch(&self, owner: &Owner, sink: &str, node: &str) -> Result<ReplyBatch> {
         let vault = &self.platform.vault;
         let list_key = queue_key(owner, sink);
@@ -86,7 +86,7 @@ impl ReplyService {
                 Ok(None) => vault.remove(DocumentKey::in_list(list_key, key)).await,
                 Err(error) => Err(error),
             };
-            result.or_else(|error| if error.is_newer_or_missing_key() { Ok(()) } else { Err(error) })?;
+            result.or_else(|error| if error.is_missing_key() { Ok(()) } else { Err(error) })?;
         }
         Ok(batch)
     }

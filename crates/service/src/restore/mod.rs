@@ -212,13 +212,8 @@ impl RestoreHoldService {
         classes: &[String],
         progress: &mut CancelHeldResult,
     ) -> Result<(), StoreError> {
-        let mut result = Ok(());
         for _ in 0..MAX_CANCEL_PAGES {
             let page = self.holds.list_on_hold(progress.next_cursor.as_deref(), page_limit()).await?;
-            if page.newer_count > 0 {
-                // Cancel the others, but do not report success: a release would send this one.
-                result = Err(StoreError::Newer("a held delivery"));
-            }
             let is_selected = |delivery: &Delivery| classes.is_empty() || classes.contains(&delivery.class);
             let (selected_deliveries, other_deliveries): (Vec<_>, Vec<_>) =
                 page.deliveries.into_iter().partition(is_selected);
@@ -229,7 +224,7 @@ impl RestoreHoldService {
                 break;
             }
         }
-        result
+        Ok(())
     }
 
     /// Cancels deliveries and adds their number to `cancelled_count`, even if a later write fails.

@@ -16,7 +16,6 @@ mod installation;
 mod journal;
 mod live_records;
 mod moved_records;
-mod newer_records;
 pub(crate) mod outbox_messages;
 mod pace_shares;
 pub(crate) mod pauses;

@@ -47,8 +47,7 @@ async fn a_pause_round_trips_until_it_is_lifted(h: Harness) {
         until: Some(after_start(100)),
         forced: true,
     };
-    let record =
-        PauseRecord { pause, set_by: "key_1".into(), reason: Some("they write\nin anger".into()), stored_id: None };
+    let record = PauseRecord { pause, set_by: "key_1".into(), reason: Some("they write\nin anger".into()) };
     assert_eq!(h.list_pauses().await, []);
     assert_eq!(h.save_pause(&record).await, (record.clone(), true));
     assert_eq!(h.list_pauses().await, std::slice::from_ref(&record));
@@ -74,7 +73,7 @@ async fn a_later_pause_replaces_an_active_one_and_keeps_its_start_time(h: Harnes
     let pause_starting_at = |ms: i64| {
         let base = class_pause("marketing");
         let pause = Pause { since: after_start(ms), until: Some(after_start(ms + 50)), forced: true, ..base.pause };
-        PauseRecord { pause, set_by: "key_2".into(), reason: Some("again".into()), stored_id: None }
+        PauseRecord { pause, set_by: "key_2".into(), reason: Some("again".into()) }
     };
     let mut expected = pause_starting_at(99);
     expected.pause.since = START;

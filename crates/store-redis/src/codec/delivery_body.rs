@@ -1,6 +1,5 @@
 //! Encoding of a delivery's body, the part that only Belfry reads. It is CBOR with numeric field keys. Numbers are
-//! never reused, and every added field is optional and omitted when unused. A body with an unknown field, name or code
-//! was written by a newer version, and is not decoded.
+//! never reused, and every added field is optional and omitted when unused.
 //!
 //! Fields that are in the header are not repeated.
 
@@ -23,7 +22,7 @@ use minicbor::{Decode, Encode};
 
 use super::event::StoredTimelineEntry;
 use super::hex::Hex;
-use super::{NEWER_RECORD, Result, corrupt};
+use super::{Result, corrupt};
 
 #[derive(Encode, Decode)]
 #[cbor(map)]
@@ -252,7 +251,7 @@ pub(super) fn to_millis(time: Option<UnixMs>) -> Option<i64> {
 
 /// Parses an enum value from its name.
 pub(super) fn parse_name<T: FromStr>(name: &str) -> Result<T> {
-    name.parse().map_err(|_| NEWER_RECORD)
+    name.parse().map_err(|_| corrupt("a name in a record"))
 }
 
 pub(super) fn write_cbor<T: Encode<()>>(value: &T, out: &mut Vec<u8>) {
@@ -260,24 +259,8 @@ pub(super) fn write_cbor<T: Encode<()>>(value: &T, out: &mut Vec<u8>) {
     minicbor::encode(value, out).unwrap_or_default();
 }
 
-/// Decodes a body. The decoder skips unknown fields at any depth, so they show as bytes that the result does not need.
-pub(super) fn from_cbor<'a, T: Decode<'a, ()> + Encode<()>>(what: &str, body: &'a [u8]) -> Result<T> {
-    let mut decoder = minicbor::Decoder::new(body);
-    let value: T = decoder.decode().map_err(|_| corrupt(what))?;
-    let mut known_bytes = ByteCount(0);
-    minicbor::encode(&value, &mut known_bytes).map_err(|_| corrupt(what))?;
-    if known_bytes.0 < decoder.position() { Err(NEWER_RECORD) } else { Ok(value) }
-}
-
-struct ByteCount(usize);
-
-impl minicbor::encode::Write for ByteCount {
-    type Error = std::convert::Infallible;
-
-    fn write_all(&mut self, bytes: &[u8]) -> std::result::Result<(), Self::Error> {
-        self.0 += bytes.len();
-        Ok(())
-    }
+pub(super) fn from_cbor<'a, T: Decode<'a, ()>>(what: &str, body: &'a [u8]) -> Result<T> {
+    minicbor::decode(body).map_err(|_| corrupt(what))
 }
 
 const fn state_details(state: &State) -> (Option<i64>, Option<&'static str>) {
@@ -416,7 +399,7 @@ fn decode_waiter((run, reads_outcome): (ByteArray<12>, bool)) -> Waiter {
 
 fn decode_timeline(stored_entries: Vec<StoredTimelineEntry<'_>>, dropped_count: u32) -> Result<Timeline> {
     let entries: Option<Vec<_>> = stored_entries.into_iter().map(StoredTimelineEntry::into_entry).collect();
-    Ok(Timeline { entries: entries.ok_or(NEWER_RECORD)?, dropped_count })
+    Ok(Timeline { entries: entries.ok_or_else(|| corrupt("a timeline"))?, dropped_count })
 }
 
 impl<'a> StoredReason<'a> {

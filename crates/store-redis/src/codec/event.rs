@@ -145,7 +145,7 @@ impl<'a> StoredTimelineEntry<'a> {
         }
     }
 
-    /// Returns `None` for an entry that only a newer version understands.
+    /// Returns `None` for an unknown entry.
     pub fn into_entry(self) -> Option<TimelineEntry> {
         let to_owned_or_empty = |text: Option<&str>| text.unwrap_or_default().to_owned();
         let name = self.name.unwrap_or_default();

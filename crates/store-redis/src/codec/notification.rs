@@ -15,7 +15,7 @@ use super::delivery_body::{
     decode_notification_id, encode_notification_id, from_cbor, parse_name, to_millis, write_cbor,
 };
 use super::hex::Hex;
-use super::{NEWER_RECORD, Result};
+use super::{Result, corrupt};
 
 #[derive(Encode, Decode)]
 #[cbor(map)]
@@ -247,7 +247,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
             Some(3) => MessageIdVersion::V2LoginCode,
             Some(4) => MessageIdVersion::V2PreviousBucket,
             // Reject an unknown version: guessing could give two attempts of one send different Message-IDs.
-            Some(_) => return Err(NEWER_RECORD),
+            Some(_) => return Err(corrupt("a Message-ID version")),
         },
         digest_items: stored.digest_item_ids.unwrap_or_default().into_iter().map(decode_notification_id).collect(),
     })

@@ -1,4 +1,4 @@
-//! Reads a few fields of a notification or a delivery, whichever version wrote the rest. The field numbers are those of
+//! Reads a few fields of a notification or a delivery, without decoding the rest. The field numbers are those of
 //! [`super::notification`] and [`super::delivery_body`].
 
 use belfry_core::ports::deliveries::{Owner, SmsSummary};

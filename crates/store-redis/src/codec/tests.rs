@@ -169,11 +169,11 @@ fn recipient_and_excluded_devices_round_trip_and_take_no_space_when_absent() {
     let body = written(|out| notification::encode_notification_body(&without_recipient.notification, out));
     let expected_tail = [&[0x12, 0x1a][..], &259_200_000_u32.to_be_bytes()].concat();
     assert!(body.ends_with(&expected_tail), "absent fields must add no bytes to the earlier layout");
-    // A reason that only a newer version knows.
+    // An unknown reason.
     let (mut value, _) = stored_values(&with_recipient);
     let offset = value.windows(4).position(|part| part == b"dead").unwrap();
     value[offset..offset + 4].copy_from_slice(b"lost");
-    assert_eq!(read_notification(&value).err(), Some(NEWER_RECORD));
+    assert!(matches!(read_notification(&value), Err(StoreError::Corrupt(_))));
 }
 
 #[test]
@@ -364,23 +364,7 @@ fn a_webhook_is_queued_under_its_tenant_and_a_hash_of_its_receiver() {
 }
 
 #[test]
-fn fields_added_by_a_newer_version_are_noticed() {
-    let delivery = &sample_new_notification().deliveries[0];
-    let body = written(|out| encode_delivery_body(delivery, out));
-    // Append one entry to the CBOR map: key 99 with the value "new".
-    let (field_count, map_entries) =
-        minicbor::Decoder::new(&body).map().map(|count| (count.unwrap(), &body[1..])).unwrap();
-    assert!(field_count < 22, "the map length must fit in one byte");
-    let newer_body =
-        [&[0xa0 + u8::try_from(field_count).unwrap() + 1][..], map_entries, &[0x18, 99, 0x63], b"new"].concat();
-    let value = EncodedDelivery::new(delivery, 0, None).unwrap().value;
-    let body_offset = value.len() - body.len();
-    let decoded = read_delivery(&[&[0; DELIVERY_PREFIX_LEN][..], &value[..body_offset], &newer_body].concat());
-    assert_eq!(decoded.err(), Some(NEWER_RECORD));
-}
-
-#[test]
-fn unknown_kinds_reasons_and_nested_fields_are_noticed() {
+fn unknown_kinds_and_reasons_are_corruption() {
     let mut delivery = sample_new_notification().deliveries.remove(0);
     let created_at = delivery.created_at;
     let reason = Reason::new(ReasonCode::RateLimited);
@@ -390,16 +374,15 @@ fn unknown_kinds_reasons_and_nested_fields_are_noticed() {
     delivery.state = State::Parked { reason: ParkReason::Drift };
     let value = [&[0; DELIVERY_PREFIX_LEN][..], &EncodedDelivery::new(&delivery, 0, None).unwrap().value].concat();
     assert_eq!(read_delivery(&value).unwrap().delivery, delivery);
-    let replacements: [(&[u8], &[u8]); 4] = [
+    let replacements: [(&[u8], &[u8]); 3] = [
         (b"rate_limited", b"rate_by_moon"),
         (b"drift", b"storm"),
-        // Key 1 holds an entry's kind, and 5 is a lookup. Key 12 holds its result.
+        // Key 1 holds an entry's kind, and 5 is a lookup.
         (&[1, 5, 12], &[1, 23, 12]),
-        (&[1, 5, 12], &[1, 5, 23]),
     ];
     for (known, unknown) in replacements {
         let offset = value.windows(known.len()).position(|part| part == known).unwrap();
-        let newer_value = [&value[..offset], unknown, &value[offset + known.len()..]].concat();
-        assert_eq!(read_delivery(&newer_value).err(), Some(NEWER_RECORD), "{unknown:?}");
+        let damaged = [&value[..offset], unknown, &value[offset + known.len()..]].concat();
+        assert!(matches!(read_delivery(&damaged), Err(StoreError::Corrupt(_))), "{unknown:?}");
     }
 }

@@ -2,9 +2,7 @@
 -- ARGV[1]: the time or -1; ARGV[2]: the node; ARGV[3]: how long a heartbeat is valid.
 -- ARGV[4]: 0 the node is leaving, 1 it takes work, 2 read only, 3 it only reports its clock.
 -- ARGV[5]: how far the node's clock was last ahead of this one, or empty.
--- ARGV[6]: 1 if the node is outdated: it recently claimed a delivery that needs a newer version.
--- Returns the time, the nodes and the other nodes' clock offsets. A node that takes work gets the nodes that share the
--- shards: those that are not outdated, or all if every one is.
+-- Returns the time, the nodes and the other nodes' clock offsets.
 local call = redis.call
 local now = tonumber(ARGV[1])
 if now < 0 then
@@ -12,21 +10,6 @@ if now < 0 then
   now = time[1] * 1000 + math.floor(time[2] / 1000)
 end
 local ttl = tonumber(ARGV[3])
-
--- Returns a sorted set's recent nodes, as a list and as a set. Removes the others, including those from before the clock
--- stepped back. Live nodes will report again.
-local function recent_nodes(key)
-  local list, set, members = {}, {}, call('ZRANGE', key, 0, -1, 'WITHSCORES')
-  for at = 1, #members, 2 do
-    local reported_at = tonumber(members[at + 1])
-    if reported_at > now or reported_at <= now - ttl then
-      call('ZREM', key, members[at])
-    else
-      list[#list + 1], set[members[at]] = members[at], true
-    end
-  end
-  return list, set
-end
 
 if ARGV[4] == '0' then
   call('ZREM', KEYS[1], ARGV[2])
@@ -48,19 +31,14 @@ for at = 1, #reports, 2 do
     clocks[#clocks + 1] = ahead
   end
 end
-local nodes = recent_nodes(KEYS[1])
-if ARGV[4] == '1' then
-  local _, is_outdated = recent_nodes(KEYS[3])
-  if ARGV[6] == '1' then
-    call('ZADD', KEYS[3], now, ARGV[2])
-  elseif is_outdated[ARGV[2]] then
-    call('ZREM', KEYS[3], ARGV[2])
+-- Removes the nodes that are silent, and those from before the clock stepped back. Live nodes will report again.
+local nodes, members = {}, call('ZRANGE', KEYS[1], 0, -1, 'WITHSCORES')
+for at = 1, #members, 2 do
+  local reported_at = tonumber(members[at + 1])
+  if reported_at > now or reported_at <= now - ttl then
+    call('ZREM', KEYS[1], members[at])
+  else
+    nodes[#nodes + 1] = members[at]
   end
-  is_outdated[ARGV[2]] = ARGV[6] == '1'
-  local current = {}
-  for _, node in ipairs(nodes) do
-    if not is_outdated[node] then current[#current + 1] = node end
-  end
-  if #current > 0 then nodes = current end
 end
 return { now, nodes, clocks }

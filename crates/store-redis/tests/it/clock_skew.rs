@@ -15,8 +15,7 @@ use belfry_core::ports::schedules::{Schedule, SchedulePause, ScheduleStore as _,
 use belfry_core::system::SystemClock;
 use belfry_domain::UnixMs;
 use belfry_domain::pause::{Pause, PauseTarget};
-use belfry_store_contract::fixture::{acme, claim_request, intent};
-use belfry_store_contract::harness::in_memory;
+use belfry_store_contract::fixture::{acme, claim_request};
 use belfry_store_contract::samples::schedule;
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
@@ -113,7 +112,7 @@ async fn a_node_whose_clock_disagrees_with_the_others_does_no_work_until_it_is_f
     };
     accurate_node
         .store
-        .save_pause(&PauseRecord { pause: global_pause, set_by: "key_1".into(), reason: None, stored_id: None })
+        .save_pause(&PauseRecord { pause: global_pause, set_by: "key_1".into(), reason: None })
         .await
         .unwrap();
     let daily = Schedule { next_slot: Some(pause_end), ..schedule("daily", 0) };
@@ -186,30 +185,4 @@ async fn nodes_whose_clocks_agree_keep_working_when_the_stores_clock_is_wrong() 
             .to_string()
             .contains("has not yet compared its clock")
     );
-}
-
-/// The clocks are frozen, so a node can claim only from its preferred shards.
-#[tokio::test(flavor = "multi_thread")]
-async fn slow_an_outdated_node_leaves_its_shards_to_the_others() {
-    let harness = in_memory();
-    harness.clock.step(NOW_MS - harness.now().0);
-    // With both orders, the outdated node is each shard's preferred node once.
-    for [old_name, new_name] in [["one", "two"], ["two", "one"]] {
-        let server = RedisServer::start_default();
-        let [old_node, new_node] = [0, 0].map(|offset_ms| Node::connect(&server, offset_ms));
-        new_node.store.join(new_name, true).await;
-        old_node.store.yield_to_upgraded_nodes();
-        old_node.store.join(old_name, true).await;
-        // A node sends its second heartbeat only after it has applied the reply to the first.
-        for _ in 0..2 {
-            let _: i64 = server.query(&["DEL", "belfry:{i}:clocks"]);
-            wait_until("both nodes have sent a heartbeat", REDIS_TIMEOUT, || {
-                (server.query::<i64>(&["HLEN", "belfry:{i}:clocks"]) == 2).then_some(())
-            });
-        }
-        new_node.store.accept((0..16).map(|key| intent(&harness, &key.to_string())).collect()).await.unwrap();
-        assert!(old_node.store.claim(claim_request(1, 100)).await.unwrap().claims.is_empty());
-        assert_eq!(new_node.store.claim(claim_request(2, 100)).await.unwrap().claims.len(), 16);
-        assert_eq!(new_node.store.list_nodes().await.unwrap().len(), 2);
-    }
 }

@@ -163,7 +163,7 @@ const RECORDS: &[Query] = &[
     query("workflow_records", "t.seq", "", |row| {
         let to_due = |number: u8| -> Result<Due> {
             let queue = WorkQueue::from_number(number);
-            Ok(Due { queue: queue.ok_or(DbError::Newer("a record"))?, at: row.time("due_at")? })
+            Ok(Due { queue: queue.ok_or_else(|| DbError::Corrupt("a record".into()))?, at: row.time("due_at")? })
         };
         let due = row.get::<Option<_>>("queue")?.map(to_due).transpose()?;
         Ok(Some(Item::Record { key: row.key("id")?, body: row.get("body")?, due, counters: Vec::new() }))

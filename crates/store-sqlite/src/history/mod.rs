@@ -126,7 +126,7 @@ impl ReadQueries<'_> {
         let mut records = Vec::with_capacity(seqs.len());
         for seq in seqs {
             match self.export_record(*seq) {
-                Err(DbError::Corrupt(_) | DbError::Newer(_)) => {}
+                Err(DbError::Corrupt(_)) => {}
                 whole => records.extend(whole?),
             }
         }

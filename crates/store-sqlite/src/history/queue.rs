@@ -95,7 +95,7 @@ impl SqliteCore {
         for (seq, ..) in rows.iter().filter(|(_, state, is_queued)| !is_queued && !is_in_progress(state.0)) {
             let changed_at = match self.reads().load_deliveries(*seq) {
                 // An unreadable record stays until it expires, and does not block the others.
-                Err(DbError::Corrupt(_) | DbError::Newer(_)) => continue,
+                Err(DbError::Corrupt(_)) => continue,
                 deliveries => deliveries?.iter().map(last_changed_at).max(),
             };
             self.queue_for_move(*seq, changed_at.unwrap_or(UnixMs(0)))?;

@@ -220,7 +220,7 @@ impl StoredTemplates {
     pub async fn purge(&self, owner: &Owner, name: &str) -> Result<()> {
         let record = match self.pointers.update_as(owner, name, Option::<TemplateRecord>::take).await {
             // The list of versions cannot be read, so they stay in the store, unreferenced.
-            Err(StoreError::Newer(_) | StoreError::Corrupt(_)) => {
+            Err(StoreError::Corrupt(_)) => {
                 return self.pointers.remove(owner, name).await.map(drop);
             }
             record => record?,

@@ -1,8 +1,7 @@
 //! A template's record: its history and which version is live. It is one document, so every change is atomic.
 
 use belfry_core::crypto::vault::Document;
-use belfry_core::ports::StoreError;
-use belfry_domain::{ChannelKind, Key, UnixMs};
+use belfry_domain::{ChannelKind, UnixMs};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of versions in a template's history.
@@ -60,10 +59,6 @@ impl Document for TemplateRecord {
 impl Document for LivePointer {
     fn retain_until(&self) -> Option<UnixMs> {
         None
-    }
-
-    fn decode(json: &[u8]) -> Result<(Key, Self), StoreError> {
-        TemplateRecord::decode(json).map(|(key, record)| (key, Self { live: record.live }))
     }
 }
 

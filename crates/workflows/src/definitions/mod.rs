@@ -256,7 +256,7 @@ impl Definitions {
     /// Returns the folder's workflows, and the stored ones that this node can read.
     pub(crate) async fn list_readable(&self, owner: &Owner) -> Result<Vec<CurrentWorkflow>> {
         match self.list(owner).await {
-            Err(error) if error.is_newer_or_missing_key() => {}
+            Err(error) if error.is_missing_key() => {}
             workflows => return workflows,
         }
         let mut workflows: Vec<CurrentWorkflow> = self.folder().workflows().map(from_folder).collect();
@@ -264,7 +264,7 @@ impl Definitions {
         for key in self.vault.documents.list_document_keys(self.stored.list_key(owner), None, 2 * MAX_WORKFLOWS).await?
         {
             match self.vault.get(key).await.and_then(|stored| stored.map(StoredWorkflow::into_current).transpose()) {
-                Err(error) if error.is_newer_or_missing_key() => {}
+                Err(error) if error.is_missing_key() => {}
                 workflow => workflows.extend(workflow?),
             }
         }
@@ -305,10 +305,10 @@ fn from_folder(workflow: &Arc<Workflow>) -> CurrentWorkflow {
     CurrentWorkflow { workflow: workflow.clone(), last_change: None }
 }
 
-/// Compiles a stored definition. It was valid when it was saved, so an error means that a newer version allows more.
+/// Compiles a stored definition. It was valid when it was saved, so an error means damage.
 pub(crate) fn compile(name: &str, definition: Definition) -> Result<Arc<Workflow>> {
     let workflow = Workflow::new(name, definition);
-    workflow.map(Arc::new).map_err(|_| StoreError::Newer("a workflow definition"))
+    workflow.map(Arc::new).map_err(|_| StoreError::Corrupt("a workflow definition".into()))
 }
 
 pub(crate) fn version_key(owner: &Owner, name: &str, version: Key) -> Key {

@@ -77,9 +77,7 @@ impl Worker {
         let mut records = self.read_kind::<Run>(keys).await?;
         records.retain(|run| run.value.may_have_gone_on(restored_at));
         let runs = match self.run_records.attach_triggers(records.clone()).await {
-            Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {
-                self.run_records.attach_readable_triggers(records).await
-            }
+            Err(StoreError::Corrupt(_)) => self.run_records.attach_readable_triggers(records).await,
             runs => runs?,
         };
         let now = self.clock.now();

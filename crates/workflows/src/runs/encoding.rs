@@ -50,11 +50,7 @@ impl Record for Run {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self> {
-        if bytes.starts_with(b"{") {
-            return Err(StoreError::Corrupt("a JSON record in place of a run".into()));
-        }
-        // Records are authenticated when they are decrypted, so an unknown version, flag or tag is not damage.
-        Self::from_bytes(bytes).ok_or(StoreError::Newer("a workflow run"))
+        Self::from_bytes(bytes).ok_or_else(|| StoreError::Corrupt("a workflow run".into()))
     }
 }
 

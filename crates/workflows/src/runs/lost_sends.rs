@@ -59,7 +59,7 @@ impl Recovery {
                 Ok(false) => postponed_runs.push(runs[index]),
                 Err(error @ StoreError::Unavailable(_)) => return Err(error),
                 Err(error) => {
-                    postponed_runs.extend(error.is_newer_or_missing_key().then_some(runs[index]));
+                    postponed_runs.extend(error.is_missing_key().then_some(runs[index]));
                     self.records.report(error);
                 }
             }
@@ -142,7 +142,7 @@ impl Recovery {
         let _memory = self.attachments.reserve_attachment_memory(std::slice::from_ref(&send.run)).await;
         let caller = send.run.trigger.caller();
         let candidate = match self.prepare_replacement(&caller, &mut send).await {
-            Err(error) if pass == Pass::Final && error.is_newer_or_missing_key() => None,
+            Err(error) if pass == Pass::Final && error.is_missing_key() => None,
             candidate => candidate?,
         };
         let problems = candidate.as_ref().map(|candidate| candidate.problems().to_vec()).unwrap_or_default();

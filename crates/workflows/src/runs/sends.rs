@@ -209,7 +209,7 @@ impl Sends {
         let Some(caller) = sends.first().map(|send| send.run.trigger.caller()) else { return Ok(Default::default()) };
         let epoch = self.loader.loss_gate.epoch();
         let (recipients, templates) = match self.load_send_inputs(&caller, &sends).await {
-            Err(StoreError::Newer(_) | StoreError::Corrupt(_)) => {
+            Err(StoreError::Corrupt(_)) => {
                 sends = self.retain_loadable_sends(&caller, sends).await;
                 self.load_send_inputs(&caller, &sends).await?
             }

@@ -162,7 +162,7 @@ async fn a_pause_holds_a_request_until_it_is_lifted() {
         let (harness, requests, _workers) = start(&steps("fast.example", "fail"), |_| Ok("{}".into())).await;
         let pause =
             Pause { target, tenant: Some(tenant.into()), since: harness.clock.now(), until: None, forced: false };
-        let record = PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None };
+        let record = PauseRecord { pause, set_by: "key_1".into(), reason: None };
         harness.store.save_pause(&record).await.unwrap();
         let id = harness.trigger("k", &to(&["ann"])).await;
         run_workers_for(MINUTE).await;

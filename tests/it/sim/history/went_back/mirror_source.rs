@@ -13,9 +13,10 @@ use belfry_core::ports::documents::{DocumentPart, DocumentStore as _, version_st
 use belfry_core::ports::mirror::{
     MirrorBatch, MirrorEntry, MirrorRead, MirrorSource, MirrorState, PartitionLoss, PartitionProgress,
 };
-use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore as _};
+use belfry_core::ports::pauses::{PauseId, PauseStore as _};
 use belfry_core::ports::recipients::RecipientStore as _;
 use belfry_core::records::Result;
+use belfry_core::stored;
 use belfry_domain::Key;
 
 use super::SimRedis;
@@ -124,7 +125,7 @@ impl SimRedis {
             _ if is_collapse_group => drop(self.sql(|db| db.execute(RAISE, (name, value)))),
             _ if partition.pending.get(&name) >= Some(&version) => {}
             Some(json) if is_pause => {
-                drop(expect_ready(self.store.save_pause(&PauseRecord::from_stored(&json).unwrap())))
+                drop(expect_ready(self.store.save_pause(&stored::decode("a pause", &json).unwrap())))
             }
             Some(sealed) if name == SETTINGS_ENTRY => {
                 let key = StoredSettings::key().key.into();

@@ -111,7 +111,7 @@ impl SimRedis {
     pub fn claim(&self, node: NodeId, request: ClaimRequest) -> ClaimBatch {
         let gate = self.gate(node);
         if self.refuses_claims(node) {
-            return ClaimBatch { claims: Vec::new(), next_due: None, has_postponed_newer: false };
+            return ClaimBatch::default();
         }
         // Redis takes the node's own cutoff as an argument of the claim.
         let place_hold =
