@@ -9,6 +9,7 @@ use belfry_api::state::rate_limit::CurrentRateLimit;
 use belfry_api::{ApiLimits, Deps, Drain};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
+use belfry_core::migrations::Migrations;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
@@ -18,7 +19,6 @@ use belfry_core::system::{SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::{Engine, EngineRoles};
-use belfry_history::catch_up::run_behind_gate;
 use belfry_inbox::Inboxes;
 use belfry_service::broadcasts::{BroadcastService, fan_out};
 use belfry_service::digests::{self};
@@ -177,7 +177,7 @@ impl AppComponents {
 
     fn services(&self, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Services> {
         let options = ServiceOptions {
-            may_predate_0_4: self.may_predate_0_4,
+            migrations: Migrations(Some(self.stores.installation.clone())),
             loss_gate: self.stores.loss_gate.clone(),
             stored_templates: Some(self.stored_templates.clone()),
             inboxes: Some(self.inboxes.clone()),
@@ -210,9 +210,6 @@ impl AppComponents {
     ) -> Result<Engine, StoreError> {
         self.register_sinks(config).await;
         self.start_inbox_workers(services);
-        if self.roles.has(Role::Scheduler) {
-            self.start_backfills(services);
-        }
         let has_history = self.stores.history.is_some();
         self.supervisor.spawn("engagement", services.clone(), move |services, context| {
             services.engagement_queue.clone().run(services.deliveries(), has_history, context)
@@ -257,28 +254,6 @@ impl AppComponents {
             self.start_fan_out(services);
         }
         Ok(engine)
-    }
-
-    /// Starts the jobs that derive permanent data from what they read.
-    fn start_backfills(&self, services: &Services) {
-        let stores = self.stores.clone();
-        self.supervisor.spawn(
-            "duplicate devices",
-            services.directory.recipients.clone(),
-            move |recipients, context| {
-                let api_keys = stores.api_keys.clone();
-                run_behind_gate(stores.loss_gate.clone(), context, move |context| {
-                    recipients.clone().remove_duplicate_devices(api_keys.clone(), context)
-                })
-            },
-        );
-        let stores = self.stores.clone();
-        self.supervisor.spawn("address index", services.directory.clone(), move |directory, context| {
-            let api_keys = stores.api_keys.clone();
-            run_behind_gate(stores.loss_gate.clone(), context, move |context| {
-                directory.clone().backfill_addresses(api_keys.clone(), context)
-            })
-        });
     }
 
     /// Starts the digest worker.

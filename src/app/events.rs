@@ -238,7 +238,7 @@ pub async fn dry_run(
     let vault = components::open_vault(config, &stores).await?;
     let definitions = Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(config, false)?));
     let telemetry = Arc::new(Recorder::new(label_names(config), clock.clone()));
-    let inboxes = stores.inboxes(vault.clone(), telemetry.clone());
+    let inboxes = stores.inboxes(vault.clone(), telemetry.clone(), false);
     let Stores { deliveries, recipients, suppressions, preferences, digests, installation, outbox, .. } =
         stores.clone();
     let providers = ProviderFactory::new(config, outbox, inboxes, vault.clone(), clock.clone(), mpsc::channel(1).0);

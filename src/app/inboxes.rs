@@ -11,8 +11,19 @@ use super::components::AppComponents;
 use super::{Role, Stores};
 
 impl Stores {
-    pub(super) fn inboxes(&self, vault: Arc<Vault>, telemetry: Arc<dyn TelemetrySink>) -> Arc<Inboxes> {
-        Inboxes::new(InboxDeps { records: self.records.clone(), vault, clock: self.clock.clone(), telemetry })
+    pub(super) fn inboxes(
+        &self,
+        vault: Arc<Vault>,
+        telemetry: Arc<dyn TelemetrySink>,
+        may_have_documents: bool,
+    ) -> Arc<Inboxes> {
+        Inboxes::new(InboxDeps {
+            records: self.records.clone(),
+            vault,
+            clock: self.clock.clone(),
+            telemetry,
+            may_have_documents,
+        })
     }
 }
 

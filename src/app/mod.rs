@@ -16,6 +16,7 @@ mod inboxes;
 mod keys;
 mod listener;
 mod maintenance;
+mod migrations;
 pub mod monitoring;
 mod outbox_warnings;
 mod owners;
@@ -222,7 +223,7 @@ async fn start_node(
     let markers = stores.retry_while_unavailable(startup_monitor.as_ref(), || stores.init_format(&vault)).await?;
     let may_predate_0_4 = StoreFormat::V0_4.may_have_older_data(&markers);
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
-    let inboxes = stores.inboxes(vault.clone(), recorder.clone());
+    let inboxes = stores.inboxes(vault.clone(), recorder.clone(), may_predate_0_4);
     let provider_factory = Arc::new(ProviderFactory::new(
         &config,
         stores.outbox.clone(),
@@ -293,6 +294,7 @@ async fn start_node(
     if options.after_restore {
         components.replay_changes(catch_up_target.clone(), &mirrored, startup_monitor.as_ref()).await?;
         workflows::recover_steps(&workflows, &components.stores, startup_monitor.as_ref()).await?;
+        components.stores.reset_migrations().await?;
         components.stores.installation.set_marker(Marker::Outdated, None).await?;
         // The change log may have had newer settings than the backup.
         live_config.refresh_settings().await?;
@@ -312,6 +314,9 @@ async fn start_node(
     let engine = components.start_workers(&config, receipt_receiver, &api_deps.services).await?;
     live_config.engine.get_or_init(|| engine.clone());
     components.supervisor.spawn("settings", live_config.clone(), LiveConfig::poll_settings);
+    if roles.has(Role::Scheduler) {
+        components.start_migrations(api_deps.services.clone(), admin.clone());
+    }
     components.start_workflow_worker(workflows.worker.clone());
     let engagement_queue = api_deps.services.engagement_queue.clone();
     frontend.start_serving(roles, api_deps, &admin);

@@ -13,13 +13,6 @@ const HASH_BYTES: usize = 6;
 /// Maximum number of the log's pages that one call reads.
 const MAX_PAGES: usize = 20;
 
-/// How far a node has got in replacing the ids that releases before 0.8 wrote.
-#[derive(Clone, Copy)]
-pub enum Concealment {
-    After(Option<Key>),
-    Done,
-}
-
 fn is_hash(text: &str) -> bool {
     let is_hex = |digits: &str| digits.len() == 2 * HASH_BYTES && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     text.strip_prefix('#').is_some_and(is_hex)
@@ -70,17 +63,20 @@ impl Admin {
         Ok((found, after))
     }
 
-    /// Rewrites some of the entries that still have an id.
-    pub async fn conceal_older_entries(&self, progress: &mut Concealment) -> Result<()> {
-        for _ in 0..MAX_PAGES {
-            let Concealment::After(after) = *progress else { break };
+    /// Rewrites the entries in which releases before 0.8 wrote an id.
+    pub async fn conceal_older_entries(&self, report_progress: impl Fn()) -> Result<()> {
+        let mut after = None;
+        loop {
             let (lines, next) =
                 self.deps.vault.list_readable_page::<LogLine>(LogKind::Audit.list_key(), after, 100).await?;
             for line in lines.iter().filter(|line| self.conceal_recipients(&line.action) != line.action) {
                 self.write_log(LogKind::Audit, line).await?;
             }
-            *progress = if next.is_some() { Concealment::After(next) } else { Concealment::Done };
+            report_progress();
+            after = next;
+            if after.is_none() {
+                return Ok(());
+            }
         }
-        Ok(())
     }
 }

@@ -13,7 +13,6 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use crate::audited_recipients::Concealment;
 use crate::latest_calls::LatestCalls;
 use crate::logs::{LogKind, LogLine};
 use crate::rollout::{ConfigFingerprint, NodeConfiguration, SILENT_AFTER};
@@ -171,7 +170,6 @@ impl Admin {
     pub async fn run_heartbeats(self: Arc<Self>, context: WorkerContext) {
         let (clock, mut last_reload_nonce) = (&self.deps.clock, None);
         let started_at = clock.now();
-        let mut concealment = Concealment::After(None);
         for heartbeat_number in 1..=u64::MAX {
             let heartbeat = self.build_heartbeat(started_at);
             // Errors are ignored: the engine reports an unavailable store, and the next heartbeat retries.
@@ -185,7 +183,6 @@ impl Admin {
             self.save_activity().await;
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
-                with_store_timeout(&**clock, STORE_TIMEOUT, self.conceal_older_entries(&mut concealment)).await.ok();
             }
             context.sleep(HEARTBEAT_INTERVAL).await;
         }

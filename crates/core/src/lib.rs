@@ -17,6 +17,7 @@ pub mod inbox;
 pub mod last_loss;
 pub mod loss_gate;
 pub mod message;
+pub mod migrations;
 pub mod network;
 pub mod observe;
 pub mod opaque;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::crypto::secret::Secret;
 use crate::crypto::vault::Vault;
 use crate::loss_gate::LossGate;
+use crate::migrations::Migrations;
 use crate::observe::TelemetrySink;
 use crate::policy::PolicySource;
 use crate::ports::clock::{Clock, Rng};
@@ -19,7 +20,6 @@ pub struct Platform {
     pub policy: PolicySource,
     pub secret: Secret,
     pub rollout: Arc<RolloutHandle>,
-    /// Whether a release before 0.4 may have written to the store.
-    pub may_predate_0_4: bool,
+    pub migrations: Migrations,
     pub loss_gate: Arc<LossGate>,
 }

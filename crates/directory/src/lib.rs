@@ -1,10 +1,10 @@
 //! What tenants store about the people they notify and the places they send to.
 
-mod address_backfill;
 pub mod brands;
 pub mod categories;
 pub mod destinations;
 pub mod endpoints;
+mod migrations;
 pub mod preferences;
 pub mod recipients;
 pub mod reset_index;

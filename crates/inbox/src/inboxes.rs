@@ -31,12 +31,15 @@ pub struct InboxDeps {
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub telemetry: Arc<dyn TelemetrySink>,
+    /// False for a store in which no release before 0.3 can have left an inbox document, so that none is looked for.
+    pub may_have_documents: bool,
 }
 
 /// All inboxes of an installation, as one node sees them. Operations convert a remaining document first.
 pub struct Inboxes {
     pub(crate) records: Records,
     pub(crate) documents: DocumentInboxes,
+    pub(crate) may_have_documents: bool,
     pub(crate) watchers: Arc<Watchers>,
     /// The longest retention of any inbox provider.
     pub(crate) retention_secs: AtomicU64,
@@ -45,10 +48,10 @@ pub struct Inboxes {
 impl Inboxes {
     #[must_use]
     pub fn new(deps: InboxDeps) -> Arc<Self> {
-        let InboxDeps { records: store, vault, clock, telemetry } = deps;
+        let InboxDeps { records: store, vault, clock, telemetry, may_have_documents } = deps;
         let documents = DocumentInboxes { vault: vault.clone(), clock: clock.clone() };
         let records = Records { store, vault, clock, telemetry, queued: QueuedWork::default() };
-        Arc::new(Self { records, documents, watchers: Arc::default(), retention_secs: 0.into() })
+        Arc::new(Self { records, documents, may_have_documents, watchers: Arc::default(), retention_secs: 0.into() })
     }
 
     pub(crate) fn now(&self) -> UnixMs {

@@ -10,6 +10,7 @@ use belfry_accept::{Intake, IntakeService};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::loss_gate::LossGate;
+use belfry_core::migrations::Migrations;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::platform::Platform;
 use belfry_core::policy::PolicySource;
@@ -70,7 +71,7 @@ pub struct ServiceDeps {
 /// What a server has, but a drill or a dry run may lack.
 #[derive(Default)]
 pub struct ServiceOptions {
-    pub may_predate_0_4: bool,
+    pub migrations: Migrations,
     pub loss_gate: Arc<LossGate>,
     pub stored_templates: Option<Arc<StoredTemplates>>,
     pub inboxes: Option<Arc<Inboxes>>,
@@ -92,7 +93,7 @@ pub struct Services {
 }
 
 impl ServiceDeps {
-    fn platform(&self, secret: &[u8; 32], may_predate_0_4: bool, loss_gate: Arc<LossGate>) -> Arc<Platform> {
+    fn platform(&self, secret: &[u8; 32], migrations: Migrations, loss_gate: Arc<LossGate>) -> Arc<Platform> {
         let Self { vault, clock, rng, telemetry, policy, .. } = self.clone();
         Arc::new(Platform {
             vault,
@@ -102,7 +103,7 @@ impl ServiceDeps {
             policy,
             secret: Secret::new(secret),
             rollout: Arc::default(),
-            may_predate_0_4,
+            migrations,
             loss_gate,
         })
     }
@@ -122,8 +123,8 @@ impl Services {
 
     #[must_use]
     pub fn with_options(deps: ServiceDeps, secret: &[u8; 32], options: ServiceOptions) -> Self {
-        let ServiceOptions { may_predate_0_4, loss_gate, stored_templates, inboxes } = options;
-        let platform = deps.platform(secret, may_predate_0_4, loss_gate);
+        let ServiceOptions { migrations, loss_gate, stored_templates, inboxes } = options;
+        let platform = deps.platform(secret, migrations, loss_gate);
         let engagement_queue = Arc::new(EngagementQueue::new(deps.telemetry.clone()));
         let directory = deps.directory(platform.clone(), engagement_queue.clone());
         let loader = Arc::new(ReferenceLoader {

@@ -1,7 +1,7 @@
 //! Stores API keys and their index by tenant.
 //!
-//! Nodes on older releases create keys without indexing them, even during a rolling upgrade. So every read of the index
-//! first compares the index's size with the number of keys, and adds the missing keys.
+//! Neither a store copy nor the mirror brings the index along, and the first release wrote none. So every read of the index
+//! first compares its size with the number of keys, and adds the missing keys.
 
 use std::sync::atomic::Ordering;
 

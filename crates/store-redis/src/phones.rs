@@ -52,17 +52,14 @@ impl RedisStore {
         }
     }
 
-    /// Indexes the records that nodes of older versions stored without indexing, one epoch (index segment) at a time.
+    /// Indexes the records that an early release stored without indexing, one epoch (index segment) at a time.
     /// Safe to interrupt, and to run on several nodes at once.
     async fn backfill_shard_phones(&self, shard: u16) -> Result<()> {
-        let mut backfill_end = i64::MAX;
         loop {
             let unindexed_range = self.run_phones_script(shard, vec![b"unindexed".to_vec()]).await?;
             let [range_start, range_end, gap_end, ids] = replies::into_array(unindexed_range)?;
-            // The unindexed range keeps growing while older nodes run, so stop where it ended when the backfill began.
-            backfill_end = backfill_end.min(replies::parse_i64(&gap_end)?);
             let range_start = replies::parse_i64(&range_start)?;
-            if range_start >= backfill_end {
+            if range_start >= replies::parse_i64(&gap_end)? {
                 return Ok(());
             }
             let mut args = vec![b"add".to_vec(), signed_arg(range_start), signed_arg(replies::parse_i64(&range_end)?)];

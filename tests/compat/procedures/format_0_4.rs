@@ -222,8 +222,7 @@ fn start_with_workflow(installation: &mut Installation) -> Api {
     add_unindexed_members(installation, &api);
     fs::write(installation.path("belfry.toml"), config).unwrap();
     let api = installation.restart();
-    let mark = Owner { tenant: "default".into(), environment: "live".into() }.document_key("addresses indexed", &[]);
-    wait_for("the address index", || has_document(installation, mark).then_some(()).ok_or_else(String::new));
+    wait_for_migrations(installation);
     assert_eq!(erase(&api, &json!({"addresses": [SHARED_PHONE]}))["profiles"], 130);
     define_workflows(&api);
     api

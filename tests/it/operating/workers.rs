@@ -20,8 +20,8 @@ use crate::server::LiveServer;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Every long-running worker of a node with all roles and features.
-const WORKERS: &str = "accepted claims,address index,alerts,archiver,broadcasts,claimer,consumer,consumer lag,\
-    counters,digests,duplicate devices,end batches,ended work,engagement,expiry,heartbeat,history catch-up,\
+const WORKERS: &str = "accepted claims,alerts,archiver,broadcasts,claimer,consumer,consumer lag,\
+    counters,digests,end batches,ended work,engagement,expiry,heartbeat,history catch-up,\
     history changes,history expiry,history facts,history mark,history mirror,history mirror fill,history monitor,\
     history mover,inbox announcements,inbox poll,inboxes,mailboxes,mark batches,opt-outs,pauses,probe,\
     provider overrides,provider recheck,provider templates,publisher,rate limiter,receipts,recent renders,reconciler,\
@@ -60,7 +60,10 @@ fn slow_every_worker_is_restarted_after_a_panic_and_the_node_keeps_working() {
     let registry = server.app().recorder.workers().unwrap();
     let running_workers = || Vec::from_iter(registry.health(Duration::ZERO).into_keys()).join(",");
     wait_until("the startup checks have ended", TIMEOUT, || {
-        ["lost changes", "archive check"].iter().all(|name| !running_workers().contains(name)).then_some(())
+        ["lost changes", "archive check", "migrations"]
+            .iter()
+            .all(|name| !running_workers().contains(name))
+            .then_some(())
     });
     assert_eq!(running_workers(), WORKERS);
 

@@ -1,6 +1,5 @@
 //! What API keys do is audited, and no entry holds a recipient's id.
 
-use belfry_admin::audited_recipients::Concealment;
 use belfry_admin::logs::LogKind;
 use belfry_admin::users::Role;
 use belfry_core::ports::api_keys::KeyPermission;
@@ -68,7 +67,7 @@ async fn the_ids_that_earlier_releases_wrote_are_replaced() {
     for (action, ..) in cases {
         admin.new_log_line("ada", action, "").store(&admin.deps.vault, LogKind::Audit).await.unwrap();
     }
-    admin.conceal_older_entries(&mut Concealment::After(None)).await.unwrap();
+    admin.conceal_older_entries(|| ()).await.unwrap();
     let (lines, _) = admin.read_log(LogKind::Audit, None).await.unwrap();
     assert_eq!(lines.len(), cases.len());
     for (action, id, end) in cases {

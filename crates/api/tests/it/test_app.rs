@@ -208,7 +208,7 @@ fn reencryptor(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor>
 
 pub fn inboxes(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
     let ServiceDeps { vault, clock, telemetry, .. } = deps.clone();
-    Inboxes::new(InboxDeps { records: store.clone(), vault, clock, telemetry })
+    Inboxes::new(InboxDeps { records: store.clone(), vault, clock, telemetry, may_have_documents: true })
 }
 
 fn hold_service(store: &Arc<SqliteStore>, deps: &ServiceDeps) -> RestoreHoldService {
@@ -232,7 +232,7 @@ fn api_deps(
             loss_gate: options.loss_gate.clone(),
             inboxes: Some(inboxes.clone()),
             stored_templates: Some(templates.clone()),
-            may_predate_0_4: false,
+            migrations: Default::default(),
         },
     ));
     let workflows = workflow_service(&services, store);

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{Corruption, StoreError};
+use crate::migrations::Migration;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Marker {
@@ -31,13 +32,15 @@ pub enum Marker {
     Format8,
     /// The store has format 0.9.
     Format9,
+    /// The migration has finished.
+    Migrated(Migration),
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 16] = [
         Self::InboxRecords,
         Self::RecordsInHistory,
         Self::CopyInProgress,
@@ -50,6 +53,10 @@ impl Marker {
         Self::Format7,
         Self::Format8,
         Self::Format9,
+        Self::Migrated(Migration::PhoneIndex),
+        Self::Migrated(Migration::AddressIndex),
+        Self::Migrated(Migration::DuplicateDevices),
+        Self::Migrated(Migration::AuditedRecipients),
     ];
 
     /// Returns the stored name, which must never change.
@@ -68,6 +75,7 @@ impl Marker {
             Self::Format7 => "format_0.7",
             Self::Format8 => "format_0.8",
             Self::Format9 => "format_0.9",
+            Self::Migrated(migration) => migration.name(),
         }
     }
 

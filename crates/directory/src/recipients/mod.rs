@@ -1,7 +1,6 @@
 //! Stored recipients. Their data is validated as in a notification request, and device tokens are stored under the same
 //! hash that deliveries to them use.
 
-mod duplicate_devices;
 mod erasure_marker;
 pub mod guests;
 pub mod holders;
@@ -123,7 +122,7 @@ impl RecipientService {
         Err(contention_error())
     }
 
-    async fn deduplicate_token(
+    pub(crate) async fn deduplicate_token(
         &self,
         owner: &Owner,
         device_ref: &DeviceRef,

@@ -222,7 +222,10 @@ impl Mirror {
     /// Returns the markers as the header stores them.
     pub(super) async fn mirrored_markers(&self) -> Result<Vec<String>> {
         let is_of_one_store = |marker: &Marker| {
-            matches!(marker, Marker::CopyInProgress | Marker::Retired | Marker::Copied | Marker::Outdated)
+            matches!(
+                marker,
+                Marker::CopyInProgress | Marker::Retired | Marker::Copied | Marker::Outdated | Marker::Migrated(_)
+            )
         };
         let markers = self.installation.get_markers().await?.into_iter().filter(|(marker, _)| !is_of_one_store(marker));
         Ok(markers.map(|(marker, value)| format!("{}={value}", marker.name())).collect())

@@ -15,13 +15,15 @@ use crate::{Message, NewMessage, Removal};
 
 impl Inboxes {
     pub(crate) async fn has_document(&self, inbox: Key) -> Result<bool> {
-        Ok(!self.records.vault.read_sealed(inbox, DocumentPart::Stamp).await?.is_empty())
+        Ok(self.may_have_documents && !self.records.vault.read_sealed(inbox, DocumentPart::Stamp).await?.is_empty())
     }
 
     /// Converts the recipient's inbox document, if there is one, and returns the inbox's key.
     pub(crate) async fn convert(&self, recipient: &RecipientRef) -> Result<Key> {
         let inbox = recipient.inbox_key();
-
+        if !self.may_have_documents {
+            return Ok(inbox);
+        }
         let vault = &self.records.vault;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let stamp = vault.read_sealed(inbox, DocumentPart::Stamp).await?;

@@ -85,6 +85,7 @@ impl Harness {
 
     pub fn node_with(self: &Arc<Self>, keys: &str) -> Arc<Inboxes> {
         Inboxes::new(InboxDeps {
+            may_have_documents: true,
             records: self.clone(),
             vault: self.vault(keys),
             clock: self.clock.clone(),

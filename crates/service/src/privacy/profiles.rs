@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use belfry_core::migrations::Migration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, NON_ASCII_TERM, Profile};
@@ -37,7 +38,7 @@ impl ErasureStep<'_> {
         // A replay knows only the hashes of the addresses.
         if scan_cursor.is_none()
             && self.erased_at.is_none()
-            && self.privacy.directory.are_addresses_indexed(&self.owner).await?
+            && !self.privacy.platform.migrations.is_pending(Migration::AddressIndex).await?
         {
             match self.erase_from_holders(index_cursor).await {
                 // A scan does not need the unreadable part of the index.

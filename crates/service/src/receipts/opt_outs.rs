@@ -14,7 +14,6 @@ use belfry_core::history_usage::HistoryUsage;
 use belfry_core::message::Address;
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::platform::Platform;
-use belfry_core::policy::OUTBOX_PROVIDER;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::callback::InboundMessage;
@@ -260,31 +259,14 @@ impl OptOutService {
 
     /// Runs the worker.
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
-        // Only a write can leave a record out of the phone number index.
-        let mut wake = context.wake_on_any([Work::List(pending_list_key()), Work::Writes]);
+        let mut wake = context.wake_on(Work::List(pending_list_key()));
         loop {
             wake.sleep(POLL_INTERVAL).await;
-            let apply_result = self.apply_abandoned(|| context.report_progress()).await;
-            let result = apply_result.and(self.update_phone_index().await);
-            if result != Ok(true) {
+            let result = self.apply_abandoned(|| context.report_progress()).await;
+            if result.is_err() {
                 wake.poll_again();
             }
-            self.report_store_error(result.map(drop));
-        }
-    }
-
-    /// Backfills the phone number index with records that an earlier release stored, so that a STOP need not wait for
-    /// the backfill. Returns `false` if it ran out of time.
-    async fn update_phone_index(&self) -> Result<bool> {
-        let policy = (self.receipts.platform.policy)();
-        let is_unused = |channel| policy.channel_providers(channel).all(|route| route.provider == OUTBOX_PROVIDER);
-        if ChannelKind::matching(ChannelKind::uses_phone).all(is_unused) {
-            return Ok(true);
-        }
-        tokio::select! {
-            biased;
-            result = self.receipts.deliveries.update_phone_index() => result.map(|()| true),
-            () = sleep(&*self.receipts.platform.clock, WORKER_TIMEOUT) => Ok(false),
+            self.report_store_error(result);
         }
     }
 

@@ -201,9 +201,6 @@ return each_shard(function(first_key, last_key, at)
   if ordinal > first then
     write(root .. 'pos', int(position))
     write(root .. 'ord', int(ordinal))
-    if call('GET', root .. LABELLED_TO) ~= shard_state[5] then write(root .. LABELLED_FROM, int(first)) end
-    write(root .. LABELLED_TO, int(ordinal))
-    count_phone_indexed(first, ordinal)
     for epoch, by in pairs(live) do call('HINCRBY', root .. 'live', int(epoch), int(by)) end
   end
   return { finish(), position, answers, table.concat(claims) }

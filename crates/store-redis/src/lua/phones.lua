@@ -1,6 +1,12 @@
 -- Reads and backfills the index of phone numbers. ARGV[6]: the operation.
 local MAX_STEPS = 256
 
+-- Returns the ordinals that an early release stored without indexing them, as a half-open range (see hand_over.lua).
+local function phone_index_gap()
+  local stored = call('HMGET', root .. 'phonegap', 'from', 'to')
+  return tonumber(stored[1] or '0'), tonumber(stored[2] or '0')
+end
+
 -- ARGV[7]: the term; ARGV[8]: the bound to continue from, or empty. Returns each owner's newest notification, and the
 -- next bound, which is empty at the end.
 local function find()
@@ -54,7 +60,7 @@ local function add()
   local from, to = phone_index_gap()
   -- The gap starts earlier than this part only if the server has lost writes meanwhile.
   if from >= tonumber(ARGV[7]) then from = math.max(from, math.min(tonumber(ARGV[8]), to)) end
-  store_phone_index_gap(from, to, tonumber(shard_state[5] or '0'))
+  call('HSET', root .. 'phonegap', 'from', int(from))
   return { seq }
 end
 

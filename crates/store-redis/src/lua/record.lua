@@ -4,8 +4,6 @@ local EPOCH, CHUNK, BUCKETS = 4096, 16, 256
 -- An epoch with at most this many records left is compacted: entries of deleted records are removed.
 local SPARSE_EPOCH = EPOCH / 8
 local OWNER_KIND = byte('o')
--- Older nodes index no labels. These keys hold the latest half-open range of ordinals whose records all have them.
-local LABELLED_FROM, LABELLED_TO = 'x:1', 'x:2'
 
 local function ordinal_of(raw)
   return (unpack_struct(${notification.ORDINAL.format}, raw, ${notification.ORDINAL}))

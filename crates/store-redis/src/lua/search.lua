@@ -1,6 +1,6 @@
 -- Searches the index for one term, newest first. Scans a bounded number of index keys.
 -- ARGV[6]: only before this position; ARGV[7]: limit; ARGV[8]: the term. ARGV[9], if the term is a label: the owner's
--- term, which replaces it where an older node has stored records without labels.
+-- term, which replaces it in the records from before the first that has labels (see hand_over.lua).
 -- Returns ids with positions (restored ones also with their low byte), and the position to continue from (nil at the
 -- end). Records that differ only in the low byte are returned together, even beyond the limit.
 local before, limit, term, owner_term = tonumber(ARGV[6]), tonumber(ARGV[7]), ARGV[8], ARGV[9]
@@ -51,16 +51,11 @@ local function scan_epoch(epoch, entry)
   return true
 end
 
-local function first_labelled_ordinal()
-  local range = call('MGET', root .. LABELLED_FROM, root .. LABELLED_TO)
-  return tonumber(range[2] ~= shard_state[5] and shard_state[5] or range[1] or '0')
-end
-
 -- Returns the position to continue from, or false at the end.
 local function scan_epochs()
   local epochs = call('ZREVRANGEBYSCORE', root .. 'epochs', '(' .. ARGV[6], '-inf', 'WITHSCORES', 'LIMIT', 0, 256)
   local is_complete = #epochs < 512
-  local labelled_from = owner_term and first_labelled_ordinal() or 0
+  local labelled_from = owner_term and tonumber(call('GET', root .. 'x:1')) or 0
   for i = 1, #epochs, 2 do
     local epoch = tonumber(epochs[i])
     if not scan_epoch(epoch, epoch * EPOCH < labelled_from and owner_term or term) then return next_ end

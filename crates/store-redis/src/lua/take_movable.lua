@@ -8,7 +8,7 @@
 -- delivery values; and one flat list with each attachment's digest and content.
 local now, changed_by, lease_until = tonumber(ARGV[6]), tonumber(ARGV[7]), ARGV[8]
 local remaining, bytes = tonumber(ARGV[9]), tonumber(ARGV[10])
-local HEARTBEAT_MS, RESCAN_MS, SCAN_CHUNK, MAX_KEPT, DRAINED_MS = 60000, 3600000, 512, 1024, 5000
+local HEARTBEAT_MS, SCAN_CHUNK, MAX_KEPT, DRAINED_MS = 60000, 512, 1024, 5000
 local READ_AHEAD = 16
 local changed_key, moving_key, scan_key = root .. 'changed', root .. 'moving', root .. 'movescan'
 local records, attachments, has_attachment, visited, taken, has_more = {}, {}, {}, {}, {}, false
@@ -106,11 +106,10 @@ local scanned_sets = {
   end,
 }
 
--- Adds the next held records and those that wait for a receipt to `changed`. The scan is repeated now and then, because
--- older nodes do not track their changes. `movescan` has the time at which it began and a cursor per unfinished set.
+-- Adds the next held records and those that wait for a receipt to `changed`. Their changes were not tracked before
+-- `mover` was set. `movescan` has the time at which the scan began and a cursor per unfinished set.
 local function scan_untracked()
-  local began_at = call('HGET', scan_key, 'at')
-  if not began_at or (math.abs(now - began_at) >= RESCAN_MS and call('HLEN', scan_key) == 1) then
+  if call('HEXISTS', scan_key, 'at') == 0 then
     call('HSET', scan_key, 'at', ARGV[6], 'holds', '', 'receipts', '')
   end
   for _, name in ipairs({ 'holds', 'receipts' }) do

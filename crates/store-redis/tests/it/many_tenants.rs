@@ -58,7 +58,7 @@ fn create_unindexed_keys(server: &RedisServer, keys: impl IntoIterator<Item = Ap
 }
 
 #[tokio::test]
-async fn keys_that_older_nodes_create_are_indexed_before_and_during_an_upgrade() {
+async fn keys_that_are_missing_from_the_index_are_added_to_it() {
     let server = RedisServer::start_default();
     create_unindexed_keys(&server, (1..=10_000).map(tenant_key));
     let node = start_node(&server);
@@ -131,26 +131,30 @@ async fn looking_up_a_phone_number_costs_the_same_however_many_records_exist() {
 }
 
 #[tokio::test]
-async fn phone_numbers_that_older_nodes_stored_are_indexed_before_and_during_an_upgrade() {
-    let server = RedisServer::start_default();
-    let node = start_node(&server);
-    let sms = |tenant: &str| as_sms(intent_for(&node, "k", tenant, 1), "ann");
-    // These emails put the two SMS notifications in different epochs of the search index.
-    let emails = (0..4_096).map(|n| intent_for(&node, &format!("k{n}"), "mail", 1));
-    let initial_intents: Vec<_> = [sms("a")].into_iter().chain(emails).chain([sms("b")]).collect();
-    accept_all(&node, &initial_intents).await;
-    let _: usize = server.query(&["DEL", "belfry:{0}:phones", "belfry:{0}:phonegap"]);
-    node.create(sms("c")).await;
-    assert_eq!(senders_to_ann(&node).await, ["a", "b", "c"]);
-
-    // Simulate an older node, which updates neither phone index key: save both keys and put them back afterwards.
-    let _: usize = server.query(&["COPY", "belfry:{0}:phones", "phones"]);
-    let _: usize = server.query(&["COPY", "belfry:{0}:phonegap", "phonegap"]);
-    node.create(sms("d")).await;
-    let () = server.query(&["RENAME", "phones", "belfry:{0}:phones"]);
-    let () = server.query(&["RENAME", "phonegap", "belfry:{0}:phonegap"]);
-    node.create(sms("e")).await;
-    assert_eq!(senders_to_ann(&node).await, ["a", "b", "c", "d", "e"]);
+async fn phone_numbers_that_an_older_release_did_not_index_are_found() {
+    // What the last release that indexed has noted: nothing, that it got as far as "a", or also a gap before that.
+    for noted in [&[][..], &["seen", "1"], &["from", "0", "to", "1", "seen", "1"]] {
+        let server = RedisServer::start_default();
+        let store = open_store(&server, &ManualClock::new());
+        let node = Harness::with_store(store.clone(), &ManualClock::new());
+        let sms = |tenant: &str| as_sms(intent_for(&node, "k", tenant, 1), "ann");
+        node.create(sms("a")).await;
+        let _: usize = server.query(&["COPY", "belfry:{0}:phones", "phones"]);
+        // These emails put the two SMS notifications in different epochs of the search index.
+        let emails =
+            (0..if noted.is_empty() { 4_096 } else { 1 }).map(|n| intent_for(&node, &format!("k{n}"), "mail", 1));
+        accept_all(&node, &Vec::from_iter(emails.chain([sms("b")]))).await;
+        let _: usize = server.query(&["DEL", "belfry:{0}:phones"]);
+        if noted.len() == 2 {
+            let () = server.query(&["RENAME", "phones", "belfry:{0}:phones"]);
+        }
+        if !noted.is_empty() {
+            let _: usize = server.query(&[&["HSET", "belfry:{0}:phonegap"], noted].concat());
+        }
+        store.fence_older_nodes().await.unwrap();
+        node.create(sms("c")).await;
+        assert_eq!(senders_to_ann(&node).await, ["a", "b", "c"], "{noted:?}");
+    }
 }
 
 #[tokio::test]

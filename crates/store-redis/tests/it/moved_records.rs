@@ -77,7 +77,7 @@ async fn only_tombstones_and_counters_remain_after_a_restore_and_a_second_move()
     assert_eq!(move_and_compact(&harness).await, 40);
     let to_name = |key: &Vec<u8>| String::from_utf8_lossy(&key[SHARD_KEY_PREFIX.len()..]).into_owned();
     let mut names: BTreeSet<String> = shard_keys(&server).iter().map(to_name).collect();
-    for name in "z0 buckets counts epochs era keeps live mover movescan ord phonegap pos run seq tombs x:2".split(' ') {
+    for name in "z0 buckets counts epochs era keeps live mover movescan ord phonegap pos run seq tombs".split(' ') {
         names.remove(name);
     }
     assert_eq!(names, BTreeSet::new());

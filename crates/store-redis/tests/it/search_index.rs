@@ -29,21 +29,22 @@ fn epoch_bytes(server: &RedisServer, epoch: usize) -> usize {
     keys.iter().map(|key| server.query::<usize>(&["STRLEN", key])).sum()
 }
 
-fn open_store(server: &RedisServer, shard_count: u16) -> Harness {
-    let clock = ManualClock::new();
+fn new_store(server: &RedisServer, shard_count: u16, clock: &Arc<ManualClock>) -> Arc<RedisStore> {
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
     let client = RedisClient::from_url(&server.url()).unwrap();
     let names = KeyNames::new("belfry".into(), shard_count);
-    Harness::with_store(
-        RedisStore::new(
-            client,
-            names,
-            clocks,
-            Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_instance_id(),
-        ),
-        &clock,
+    RedisStore::new(
+        client,
+        names,
+        clocks,
+        Arc::new(NoopHealthListener),
+        belfry_test_support::redis::unique_instance_id(),
     )
+}
+
+fn open_store(server: &RedisServer, shard_count: u16) -> Harness {
+    let clock = ManualClock::new();
+    Harness::with_store(new_store(server, shard_count, &clock), &clock)
 }
 
 async fn purge(harness: &Harness) {
@@ -173,11 +174,11 @@ async fn records_that_an_older_node_stored_are_found_by_label() {
     assert_eq!(count().await, 1);
 
     harness.create(intent(&harness, "older")).await;
-    let remove_brand_entry = "redis.call('DECR', 'belfry:{0}:x:2')
-        for _, key in ipairs(redis.call('KEYS', '*:x0:*')) do
+    let remove_brand_entry = "for _, key in ipairs(redis.call('KEYS', '*:x0:*')) do
           if redis.call('GETRANGE', key, 0, 0) == 'b' then return redis.call('DEL', key) end
         end";
     assert_eq!(server.query::<usize>(&["EVAL", remove_brand_entry, "0"]), 1);
+    new_store(&server, 1, &harness.clock).fence_older_nodes().await.unwrap();
     assert_eq!(count().await, 2);
     harness.create(intent(&harness, "newer")).await;
     assert_eq!(count().await, 3);

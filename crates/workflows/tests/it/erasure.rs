@@ -179,6 +179,7 @@ fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
         vault: deps.vault.clone(),
         clock: deps.clock.clone(),
         telemetry: deps.telemetry.clone(),
+        may_have_documents: true,
     });
     let services = Arc::new(Services::with_options(
         deps.clone(),
