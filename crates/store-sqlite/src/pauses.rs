@@ -95,36 +95,3 @@ impl ReadQueries<'_> {
         body.as_deref().map(rows::parse_notification).transpose()
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use belfry_domain::pause::{Pause, PauseTarget};
-
-    use super::super::SqliteStore;
-    use super::super::tests::{StoppedClock, template_files};
-    use super::super::upgrade_tests::downgrade_to;
-    use super::*;
-    use belfry_core::ports::installation::InstallationStore as _;
-    use belfry_core::ports::pauses::PauseStore as _;
-
-    #[tokio::test]
-    async fn upgrade_from_layout_7_preserves_data_and_adds_pauses() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("belfry.db");
-        let open_store = || SqliteStore::open(&path, Arc::new(StoppedClock)).unwrap();
-        let store = open_store();
-        store.save_template("before", &template_files("files")).await.unwrap();
-        store.close().await;
-        drop(downgrade_to(&path, 7));
-        let store = open_store();
-        assert_eq!(store.get_template("before").await.unwrap(), Some(template_files("files")));
-        let pause = Pause { target: PauseTarget::All, tenant: None, since: UnixMs(1), until: None, forced: false };
-        let record = PauseRecord { pause, set_by: "key_1".into(), reason: None };
-        store.save_pause(&record).await.unwrap();
-        store.close().await;
-        // Reopen to read what was persisted.
-        assert_eq!(open_store().list_pauses().await.unwrap(), [record]);
-    }
-}

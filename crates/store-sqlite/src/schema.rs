@@ -13,7 +13,7 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 use thiserror::Error;
 
-use crate::tables::{COMPATIBLE_INDEXES, COMPATIBLE_TABLES, FULL_SCHEMA, UPGRADES};
+use crate::tables::{COMPATIBLE_INDEXES, COMPATIBLE_TABLES, FULL_SCHEMA};
 
 /// Version of the layout in [`super::tables`]. An older Belfry rejects a newer file.
 pub const VERSION: i64 = 15;
@@ -35,6 +35,8 @@ pub enum OpenError {
         "{path} was written by a newer version of Belfry (layout {found}; this version supports layout {supported})"
     )]
     Newer { path: String, found: i64, supported: i64 },
+    #[error("{path} has layout {found}, which no release of Belfry wrote; the first one wrote layout {VERSION}")]
+    Unreleased { path: String, found: i64 },
     #[error("{0} is another program's database")]
     Foreign(String),
     #[error("{0} is empty: restore the database, or move this file aside to start with a new one")]
@@ -80,7 +82,7 @@ pub fn create_file(path: &Path) -> Result<(), OpenError> {
     conn.close().map_err(|(_, error)| io_error(error))
 }
 
-/// Validates and upgrades a database file, and configures the write connection. `path` is used in errors.
+/// Validates a database file, adds the tables that it lacks, and configures the write connection. `path` is used in errors.
 ///
 /// # Errors
 /// [`OpenError`] if this version may not write to the file.
@@ -99,10 +101,8 @@ pub fn prepare_file(conn: &Connection, path: &str) -> Result<(), OpenError> {
     if stored_version > VERSION_WITH_MARKERS {
         return Err(OpenError::Newer { path: path.into(), found: stored_version, supported: VERSION_WITH_MARKERS });
     }
-    for step in UPGRADES.iter().filter(|step| stored_version < step.to) {
-        let (changes, target_version) = (step.changes.concat(), step.to);
-        let upgrade_sql = format!("BEGIN IMMEDIATE; {changes} PRAGMA user_version = {target_version}; COMMIT;");
-        conn.execute_batch(&upgrade_sql).map_err(io_error)?;
+    if stored_version < VERSION {
+        return Err(OpenError::Unreleased { path: path.into(), found: stored_version });
     }
     let compatible_tables = COMPATIBLE_TABLES.concat();
     conn.execute_batch(&format!("BEGIN; {compatible_tables} {COMPATIBLE_INDEXES} COMMIT;")).map_err(io_error)?;

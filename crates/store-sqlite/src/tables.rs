@@ -1,4 +1,4 @@
-//! Table definitions and the migrations between layout versions.
+//! Table definitions.
 
 /// The complete schema of a new database, in creation order.
 pub const FULL_SCHEMA: &[&str] = &[
@@ -51,32 +51,6 @@ CREATE INDEX IF NOT EXISTS profile_emails ON profiles (owner,
 CREATE INDEX IF NOT EXISTS profile_phones ON profiles (owner, json_extract(body, '$.phone'), recipient)
   WHERE json_valid(body) AND json_extract(body, '$.phone') IS NOT NULL;
 ";
-
-/// A migration to layout version `to`.
-pub struct LayoutUpgrade {
-    pub to: i64,
-    pub changes: &'static [&'static str],
-}
-
-pub const UPGRADES: &[LayoutUpgrade] = &[
-    LayoutUpgrade { to: 2, changes: &[UPGRADE_TO_LAYOUT_2] },
-    LayoutUpgrade { to: 3, changes: &[RECIPIENTS] },
-    // Notifications accepted earlier name their recipient only in their content, and cannot be searched by it.
-    LayoutUpgrade { to: 4, changes: &["ALTER TABLE notifications ADD COLUMN recipient INTEGER;", BY_RECIPIENT_INDEX] },
-    LayoutUpgrade { to: 5, changes: &[SUPPRESSIONS] },
-    LayoutUpgrade { to: 6, changes: &[CAPS] },
-    LayoutUpgrade { to: 7, changes: &[PREFERENCES] },
-    LayoutUpgrade { to: 8, changes: &[PAUSES] },
-    // Notifications accepted earlier keep their attachments inline.
-    LayoutUpgrade { to: 9, changes: &[ATTACHMENTS] },
-    LayoutUpgrade { to: 10, changes: &[SCHEDULES] },
-    LayoutUpgrade { to: 11, changes: &[DIGESTS] },
-    LayoutUpgrade { to: 12, changes: &[BROADCASTS] },
-    LayoutUpgrade { to: 13, changes: &[DOCUMENTS] },
-    LayoutUpgrade { to: 14, changes: &[JOURNAL] },
-    // Notifications accepted earlier cannot be searched by event id, trace id or provider reference.
-    LayoutUpgrade { to: 15, changes: &[crate::support::TABLES] },
-];
 
 const BASE_TABLES: &str = "
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -484,13 +458,4 @@ CREATE INDEX IF NOT EXISTS move_leases ON move_queue (lease_until) WHERE lease_u
 CREATE TABLE IF NOT EXISTS moved_revisions (id BLOB PRIMARY KEY, revision INTEGER NOT NULL) WITHOUT ROWID;
 CREATE TRIGGER IF NOT EXISTS drop_moved_revision AFTER DELETE ON tombstones
   BEGIN DELETE FROM moved_revisions WHERE id = old.id; END;
-";
-
-/// Layout 1 stored the lease duration and the attempted mark (`spent`) in the body; this moves them into columns. It
-/// also stored only the keys of actions, which are removed.
-const UPGRADE_TO_LAYOUT_2: &str = "
-ALTER TABLE deliveries ADD COLUMN lease_ms INTEGER NOT NULL DEFAULT 0;
-ALTER TABLE deliveries ADD COLUMN spent INTEGER NOT NULL DEFAULT 0;
-UPDATE deliveries SET lease_ms = json_extract(body, '$.lease_ms'), spent = json_extract(body, '$.spent'),
-  body = json_remove(body, '$.actions');
 ";

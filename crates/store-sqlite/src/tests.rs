@@ -11,6 +11,9 @@ use belfry_core::ports::deliveries::{DeliveryStore, DueUrgency, Owner, PlannedNo
 use belfry_core::ports::installation::{InstallationStore, TemplateSnapshot};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::UnixMs;
+use belfry_domain::notification::Fingerprint;
+use belfry_domain::timeline::EntryPoint;
+use belfry_domain::{Notification, NotificationId};
 use tempfile::TempDir;
 
 use crate::database::{Result, SqliteCore};
@@ -18,7 +21,6 @@ use crate::errors::DbError;
 use crate::file::DatabaseFile;
 use crate::store::SqliteStore;
 use crate::syncer::{Syncer, WalSync};
-use crate::upgrade_tests::new_notification;
 use crate::writer::{self, AckMode, WriteJob, WriteOperation, Writer};
 
 pub(super) struct StoppedClock;
@@ -105,7 +107,7 @@ async fn the_probe_fails_from_the_first_refused_write_until_space_is_freed() {
     let (_dir, store) = open_temp_store();
     store.probe().await.unwrap();
     set_max_pages(&store, 1).await;
-    let large_notification = |key| PlannedNotification { inputs: "x".repeat(20_000), ..new_notification(key, None) };
+    let large_notification = |key| PlannedNotification { inputs: "x".repeat(20_000), ..new_notification(key) };
     assert_eq!(expect_unavailable(store.accept(vec![large_notification("refused")]).await), "the disk is full");
     for _ in 0..3 {
         // A small write still succeeds, which must not be taken for recovery.
@@ -299,9 +301,9 @@ async fn writes_time_out_and_the_queue_is_bounded_when_the_writer_hangs() {
 #[tokio::test]
 async fn an_unreadable_record_does_not_fail_a_search_it_does_not_match() {
     let (_dir, store) = open_temp_store();
-    let mut unreadable_notification = new_notification("unreadable", None);
+    let mut unreadable_notification = new_notification("unreadable");
     unreadable_notification.notification.class = "digest".into();
-    store.accept(vec![new_notification("readable", None), unreadable_notification]).await.unwrap();
+    store.accept(vec![new_notification("readable"), unreadable_notification]).await.unwrap();
     let corrupt_body = |db: &mut SqliteCore, _| {
         Ok(db.conn.execute("UPDATE notifications SET body = '{' WHERE class = 'digest'", [])?)
     };
@@ -310,4 +312,54 @@ async fn an_unreadable_record_does_not_fail_a_search_it_does_not_match() {
     let query =
         SearchQuery { class: Some("receipt".into()), accepted_from: Some(UnixMs(1)), ..SearchQuery::for_owner(owner) };
     assert_eq!(store.search(query).await.unwrap().records.len(), 1);
+}
+
+fn new_notification(key: &str) -> PlannedNotification {
+    let notification = Notification {
+        id: NotificationId::from_idempotency_key("t", "live", "keys", key),
+        tenant: "t".into(),
+        environment: "live".into(),
+        class: "receipt".into(),
+        created_at: UnixMs(1),
+        dedup_until: UnixMs(2),
+        entry_point: EntryPoint::Http,
+        template: None,
+        scope: None,
+        reference: None,
+        group: None,
+        collapse: None,
+        send_at: None,
+        expires_at: UnixMs(2),
+        traceparent: None,
+        metadata: None,
+        fingerprint: Fingerprint {
+            request_hash: "0f".repeat(32),
+            field_hashes: std::collections::BTreeMap::new().into(),
+        },
+        keep_content_ms: 1,
+        recipient: None,
+        skipped_devices: Vec::new(),
+        digest_key: None,
+        digest_items: Vec::new(),
+        requested_by: None,
+        event_id: None,
+        workflow: None,
+        message_id_version: Default::default(),
+        category: None,
+        requested_expires_at: None,
+        provider_test: None,
+        marks_origin: false,
+        skipped_channels: [].into(),
+        brand: None,
+    };
+    let (deliveries, collapse_groups) = (Vec::new(), Vec::new());
+    PlannedNotification {
+        entry_point: EntryPoint::Http,
+        notification,
+        deliveries,
+        inputs: "{}".into(),
+        attachments: Vec::new(),
+        recipient_hash: None,
+        collapse_groups,
+    }
 }
