@@ -8,8 +8,8 @@ use mrml::prelude::parser::Error;
 use super::markup::{HtmlToken, StartTag, VOID_ELEMENTS, html_comment_len, tokenize_html};
 use super::tags::{MaskedText, TemplateTagKind};
 
-/// Maximum element nesting depth; the MJML parser recurses once per level.
-const MAX_DEPTH: usize = 100;
+/// Maximum nesting depth of MJML elements. It is mrml's own limit, whose error has no position.
+const MAX_DEPTH: usize = 64;
 /// The elements of MJML, each surrounded by spaces. Any other `mj-…` element would be sent unprocessed.
 const KNOWN_ELEMENTS: &str = " mj-accordion mj-accordion-element mj-accordion-text mj-accordion-title mj-all mj-attributes \
     mj-body mj-breakpoint mj-button mj-carousel mj-carousel-image mj-class mj-column mj-divider mj-font mj-group \
@@ -131,13 +131,13 @@ impl StructureParser {
             None if index > 0 => return Err((offset, SINGLE_ROOT_MESSAGE.to_owned())),
             Some(_) | None => {}
         }
+        if self.open_elements.len() == MAX_DEPTH {
+            return Err((offset, format!("MJML elements are nested more than {MAX_DEPTH} levels deep")));
+        }
         if !start_tag.self_closing && !VOID_ELEMENTS.contains(&start_tag.name.as_str()) {
             self.open_elements.push(index);
         }
         self.elements.push(Element { start_tag, content: end..end, end, children: Vec::new() });
-        if self.open_elements.len() > MAX_DEPTH {
-            return Err((offset, format!("elements are nested more than {MAX_DEPTH} levels deep")));
-        }
         Ok(())
     }
 
@@ -219,7 +219,7 @@ pub fn describe_parse_error(error: &Error, text: &str, masked: &MaskedText) -> (
             let preceding_lines = text.split_inclusive('\n').take(source.pos().row.saturating_sub(1) as usize);
             Some(preceding_lines.map(str::len).sum())
         }
-        Error::EndOfStream { .. } | Error::SizeLimit { .. } | Error::NoRootNode => None,
+        _ => None,
     };
     let message = match error {
         Error::UnexpectedElement { .. } => "MJML does not allow this element here".to_owned(),
@@ -242,6 +242,7 @@ pub fn describe_parse_error(error: &Error, text: &str, masked: &MaskedText) -> (
         Error::SizeLimit { .. } => "the file is too large for MJML".to_owned(),
         Error::NoRootNode => SINGLE_ROOT_MESSAGE.to_owned(),
         Error::IncludeLoaderError { .. } => "MJML cannot load this include".to_owned(),
+        _ => "the MJML cannot be parsed".to_owned(),
     };
     (offset, message)
 }

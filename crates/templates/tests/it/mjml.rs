@@ -37,15 +37,21 @@ fn values_in_mjml_are_html_escaped() {
 }
 
 #[test]
-fn mjml_may_nest_elements_100_levels_deep() {
-    let (open, close) = ("<div>".repeat(95), "</div>".repeat(95));
-    let mjml = format!(
-        "<mjml><mj-body><mj-section><mj-column><mj-text>{open}deep{close}</mj-text></mj-column></mj-section></mj-body></mjml>"
-    );
-    let files = [("t/meta.toml", META), ("t/subject.txt", "s"), ("t/html.mjml", &mjml)];
-    let catalog = TemplateCatalog::load(template_dir(&files).path()).unwrap_or_else(|problems| panic!("{problems:?}"));
+fn mjml_may_nest_its_elements_64_levels_deep() {
+    // The HTML inside a text element does not count.
+    let text = format!("{}deep{}", "<div>".repeat(95), "</div>".repeat(95));
+    let load = |depth: usize| {
+        let (open, close) = ("<mj-wrapper>".repeat(depth - 5), "</mj-wrapper>".repeat(depth - 5));
+        let section = format!("<mj-section><mj-column><mj-text>{text}</mj-text></mj-column></mj-section>");
+        let mjml = format!("<mjml><mj-body>{open}{section}{close}</mj-body></mjml>");
+        let files = [("t/meta.toml", META), ("t/subject.txt", "s"), ("t/html.mjml", &mjml)];
+        TemplateCatalog::load(template_dir(&files).path())
+    };
+    let catalog = load(64).unwrap_or_else(|problems| panic!("{problems:?}"));
     let html = render_email(&catalog, &template_inputs(&catalog, "t", None, "{}")).html.unwrap();
-    assert!(html.contains(&format!("{open}deep{close}")), "{html}");
+    assert!(html.contains(&text), "{html}");
+    let problems = load(65).err().unwrap();
+    assert!(problems[0].to_string().contains("MJML elements are nested more than 64 levels deep"), "{problems:?}");
 }
 
 #[test]
