@@ -46,7 +46,7 @@ fn a_login_code_comes_from_the_brand_and_only_its_tenants_get_the_domains_signat
     expect_final_state(&server, code_response["notification"]["id"].as_str().unwrap(), "accepted");
     let email = stub.messages().pop().unwrap();
     let parsed_email = MessageParser::default().parse(&email.bytes).unwrap();
-    let from: Vec<_> = parsed_email.from().unwrap().iter().map(|from| (from.name(), from.address())).collect();
+    let from: Vec<_> = parsed_email.from().unwrap().mailboxes().map(|from| (from.name(), from.address())).collect();
     assert_eq!(from, [(Some("Acme: scriptBcc x@example.com, Inc."), Some("hi@acme.example"))]);
     assert_eq!(parsed_email.reply_to().unwrap().first().unwrap().address(), Some("help@acme.example"));
     assert!(parsed_email.subject().unwrap().contains(brand_name));

@@ -76,7 +76,8 @@ fn one_click_unsubscribes_from_the_category_and_codes_are_still_sent() {
     let email = app.stub.messages().pop().unwrap();
     assert_eq!(email.header("List-Unsubscribe-Post").as_deref(), Some("List-Unsubscribe=One-Click"));
     let parsed_email = MessageParser::default().parse(&email.bytes).unwrap();
-    let header = parsed_email.header_raw("List-Unsubscribe").unwrap().replace("\r\n", "").trim().to_owned();
+    let header = parsed_email.headers().get("List-Unsubscribe").unwrap().raw_value();
+    let header = str::from_utf8(header).unwrap().replace("\r\n", "").trim().to_owned();
     assert_eq!(header, format!("<{PUBLIC_URL}{}>", app.unsubscribe_path()));
     let path = app.unsubscribe_path();
     let (status, page) = app.fetch_page("GET", &path);

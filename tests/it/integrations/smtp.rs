@@ -137,7 +137,7 @@ fn unsupported_email_is_rejected_with_a_reason() {
         (format!("X-Belfry-Klass: code\r\n{EMAIL}"), "554 ", "must be one of Key, Class"),
         (format!("Content-Type: application/pkcs7-mime\r\n{EMAIL}"), "554 ", "signed or encrypted"),
         (format!("X-Belfry-Key: 1\r\n{truncated_japanese}"), "554 ", "UTF-8"),
-        (format!("X-Belfry-Key: 1\r\n{nested_parts}"), "554 ", "more than 500 parts"),
+        (format!("X-Belfry-Key: 1\r\n{nested_parts}"), "554 ", "more than 1,000 parts, 64 levels"),
         (format!("X-Belfry-Recipient: us-ann\r\n{EMAIL}"), "551 ", "region us"),
         (format!("{EMAIL}{}\r\n", "x".repeat(15 << 20)), "552 ", "too large"),
     ] {

@@ -6,8 +6,7 @@ use std::borrow::Cow;
 
 use belfry_core::message::Address;
 use belfry_core::ports::mail_receipts::{MailReceipt, MailStatus, RecipientStatus};
-use mail_parser::decoders::html::html_to_text;
-use mail_parser::{MessageParser, MessagePart, MimeHeaders as _, PartType};
+use mail_parser::{MessageParser, MessagePart, PartKind, html_to_text};
 use serde_json::Value;
 
 use super::events::parse_ses;
@@ -18,10 +17,6 @@ use super::tracking::{MARK_HEADER, parse_header};
 
 /// Maximum bytes of an email that are parsed. The report and the original's headers precede the original's body.
 pub const MAX_PARSED_BYTES: usize = 256 * 1024;
-/// Maximum number of `Content-Type` headers parsed. Nested mail is parsed and dropped recursively, and each level needs
-/// one such header, so this bounds the depth.
-const MAX_CONTENT_TYPE_HEADERS: usize = 32;
-const CONTENT_TYPE: &[u8] = b"content-type";
 /// Headers of a returned email that may contain the envelope recipient.
 const ENVELOPE_RECIPIENT_HEADERS: [&str; 4] = ["delivered-to", "x-original-to", "envelope-to", "to"];
 const STATUS_SUBTYPES: [&str; 2] = ["delivery-status", "global-delivery-status"];
@@ -37,16 +32,11 @@ const MAX_RECIPIENTS: usize = 100;
 #[must_use]
 pub fn parse_returned_mail(raw: &[u8]) -> MailReceipt {
     let raw = &raw[..raw.len().min(MAX_PARSED_BYTES)];
-    let mut content_type_matches =
-        raw.windows(CONTENT_TYPE.len()).enumerate().filter(|(_, window)| window.eq_ignore_ascii_case(CONTENT_TYPE));
-    let raw = content_type_matches.nth(MAX_CONTENT_TYPE_HEADERS).map_or(raw, |(offset, _)| &raw[..offset]);
-    // Anyone can write to the mailbox, and an email that panics the parser must not block later ones. With debug
-    // assertions, the parser panics on a part truncated within its headers.
-    let mail = std::panic::catch_unwind(|| MessageParser::default().parse(raw)).unwrap_or_default();
-    let parts = mail.as_ref().map_or(&[][..], |mail| &mail.parts[..]);
-    let feedback_fields = HeaderBlock::parse_first(part_contents(parts, &["feedback-report"]));
+    let mail = MessageParser::new().parse(raw);
+    let parts = &Vec::from_iter(mail.iter().flat_map(|mail| mail.root().parts()));
+    let feedback_fields = HeaderBlock::parse_first(&part_contents(parts, &["feedback-report"]));
     let original_bytes = part_contents(parts, &ORIGINAL_SUBTYPES);
-    let original_headers = HeaderBlock::parse_first(original_bytes);
+    let original_headers = HeaderBlock::parse_first(&original_bytes);
     let top_headers = HeaderBlock::parse_first(raw);
     let body = body_text(parts);
     if let Some(receipt) = parse_sns_email(&top_headers, &body) {
@@ -65,7 +55,7 @@ pub fn parse_returned_mail(raw: &[u8]) -> MailReceipt {
         subject: mail.as_ref().and_then(|mail| mail.subject()).unwrap_or_default(),
         has_attached_email: !original_bytes.is_empty(),
     };
-    let status_blocks = HeaderBlock::parse_all(status_part(parts, &origin));
+    let status_blocks = HeaderBlock::parse_all(&status_part(parts, &origin));
     let notice = Notice::new(&body, origin);
     let mut statuses = parse_recipient_statuses(&status_blocks, &notice);
     let complaint = RecipientStatus { recipient: None, status: MailStatus::Complained };
@@ -97,19 +87,19 @@ fn parse_sns_email(headers: &HeaderBlock, body: &str) -> Option<MailReceipt> {
 
 /// Returns the report's status part. Some gateways attach the report to a notice of their own, so an attached email is
 /// searched too, but only if a mail system sent it. A report that a person forwards is ignored.
-fn status_part<'a>(parts: &'a [MessagePart<'_>], origin: &NoticeOrigin<'_>) -> &'a [u8] {
+fn status_part<'a>(parts: &[MessagePart<'a>], origin: &NoticeOrigin<'_>) -> Cow<'a, [u8]> {
     let top_level_status = part_contents(parts, &STATUS_SUBTYPES);
-    match parts.iter().find_map(MessagePart::message) {
+    match parts.iter().find_map(MessagePart::nested) {
         Some(attached_email) if top_level_status.is_empty() && origin.is_mail_system() => {
-            part_contents(&attached_email.parts, &STATUS_SUBTYPES)
+            part_contents(&Vec::from_iter(attached_email.parts()), &STATUS_SUBTYPES)
         }
         _ => top_level_status,
     }
 }
 
 /// Returns the contents of the first part with one of these MIME subtypes, or an empty slice.
-fn part_contents<'a>(parts: &'a [MessagePart<'_>], subtypes: &[&str]) -> &'a [u8] {
-    parts.iter().find(|part| has_subtype(part, subtypes)).map(MessagePart::contents).unwrap_or_default()
+fn part_contents<'a>(parts: &[MessagePart<'a>], subtypes: &[&str]) -> Cow<'a, [u8]> {
+    parts.iter().find(|part| has_subtype(part, subtypes)).map(MessagePart::decoded).unwrap_or_default()
 }
 
 fn has_subtype(part: &MessagePart<'_>, subtypes: &[&str]) -> bool {
@@ -119,17 +109,16 @@ fn has_subtype(part: &MessagePart<'_>, subtypes: &[&str]) -> bool {
 
 /// Returns the first part that has text, preferring plain text to HTML. A multipart body with a broken boundary is
 /// plain text.
-fn body_text<'a>(parts: &'a [MessagePart<'_>]) -> Cow<'a, str> {
+fn body_text<'a>(parts: &[MessagePart<'a>]) -> Cow<'a, str> {
     let mut html = None;
     for part in parts.iter().filter(|part| !has_subtype(part, &ORIGINAL_SUBTYPES)) {
-        match &part.body {
-            PartType::Text(text) if !text.trim().is_empty() => return Cow::Borrowed(&**text),
-            PartType::Html(text) => html = html.or(Some(&**text)),
+        match (part.kind(), part.text()) {
+            (PartKind::Text, Some(text)) if !text.trim().is_empty() => return text,
+            (PartKind::Html, text) => html = html.or(text),
             _ => {}
         }
     }
-    // Catch panics in the HTML converter: one malformed email must not block later emails.
-    Cow::Owned(std::panic::catch_unwind(|| html.map(html_to_text)).ok().flatten().unwrap_or_default())
+    Cow::Owned(html_to_text(&html.unwrap_or_default()))
 }
 
 /// Finds the tracking mark in a bounce that quotes the original email's headers in its text.

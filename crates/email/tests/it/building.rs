@@ -11,7 +11,7 @@ use belfry_templates::TemplateCatalog;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 use belfry_test_support::mail::check::{check_emails, expected_fields};
 use belfry_test_support::mail::generate_key_pair;
-use mail_parser::{MessageParser, MimeHeaders as _};
+use mail_parser::MessageParser;
 use serde_json::value::RawValue;
 
 use crate::{corpus, mailbox, named_mailbox, outgoing_email, outgoing_with_key, plain_email, smtp_config};
@@ -219,7 +219,7 @@ fn mime_parts_are_ordered_text_then_html_then_attachments() {
     let content_types = |mail: EmailMessage| -> Vec<String> {
         let bytes = build_bytes(&outgoing_email(mail));
         let parsed = MessageParser::default().parse(&bytes).unwrap();
-        let content_types = parsed.parts.iter().map(|part| {
+        let content_types = parsed.parts().map(|part| {
             let content_type = part.content_type().unwrap();
             format!("{}/{}", content_type.ctype(), content_type.subtype().unwrap())
         });

@@ -15,7 +15,7 @@ use belfry_templates::TemplateCatalog;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 use belfry_test_support::mail::check::{check_emails, expected_fields};
 use belfry_test_support::size::sized;
-use mail_parser::{MessageParser, MimeHeaders as _};
+use mail_parser::MessageParser;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -224,7 +224,7 @@ fn only_utf8_text_without_a_charset_gets_one() {
         let text = build_from_request("ann@example.com", &content).unwrap();
         let parsed = MessageParser::default().parse(text.as_bytes()).unwrap();
         assert_eq!(
-            parsed.parts.last().unwrap().content_type().unwrap().attribute("charset"),
+            parsed.parts().next_back().unwrap().content_type().unwrap().attribute("charset"),
             charset,
             "{content_type}"
         );

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_core::message::{AlternativeBody, Attachment, EmailMessage};
 use belfry_email::mime::{MailSender, build};
-use mail_parser::{MessageParser, MimeHeaders as _};
+use mail_parser::MessageParser;
 
 use crate::{outgoing_email, plain_email};
 
@@ -35,12 +35,12 @@ fn amp_precedes_the_html_and_a_calendar_follows_it() {
         let raw_mail =
             try_build(&EmailMessage { html, alternatives: alternatives.clone(), ..plain_email() }, &[]).unwrap();
         let parsed = MessageParser::default().parse(&raw_mail).unwrap();
-        let subtypes: Vec<&str> = parsed.parts.iter().filter_map(|part| part.content_type()?.subtype()).collect();
+        let subtypes: Vec<&str> = parsed.parts().filter_map(|part| part.content_type()?.subtype()).collect();
         assert_eq!(subtypes, expected);
-        let calendar = parsed.parts.last().unwrap();
+        let calendar = parsed.parts().next_back().unwrap();
         let parameters = ["method", "charset"].map(|name| calendar.content_type().unwrap().attribute(name));
         assert_eq!(parameters, [Some("REQUEST"), Some("utf-8")]);
-        assert_eq!(calendar.text_contents().unwrap().trim_end(), "SUMMARY:Café\r\nEND:VEVENT");
+        assert_eq!(calendar.text().unwrap().trim_end(), "SUMMARY:Café\r\nEND:VEVENT");
         assert_eq!(raw_mail.matches("charset=").count(), expected.len() - 1, "one charset per part");
         assert!(!raw_mail.contains("Content-Disposition"));
     }
@@ -102,7 +102,7 @@ fn a_calendar_without_a_method_gets_that_of_its_file() {
     let raw_mail = try_build(&mail, &[]).unwrap();
     let parsed = MessageParser::default().parse(&raw_mail).unwrap();
     let calendars =
-        parsed.parts.iter().filter_map(|part| part.content_type()).filter(|kind| kind.subtype() == Some("calendar"));
+        parsed.parts().filter_map(|part| part.content_type()).filter(|kind| kind.subtype() == Some("calendar"));
     let parameters = Vec::from_iter(calendars.map(|kind| ["method", "charset"].map(|name| kind.attribute(name))));
     assert_eq!(parameters, [[Some("REQUEST"), Some("utf-8")]; 2]);
 }

@@ -128,7 +128,6 @@ impl AlertGroup {
             content: content_for_all_channels(&title, &text, if firing_count > 0 { "failure" } else { "success" }),
             // The idempotency key alone identifies the message, so the fingerprint is empty.
             fingerprint_json: "{}".into(),
-            rejection_reason: None,
             relayed: None,
             to: target.entries.iter().filter(is_selected).map(|entry| entry.destination.clone().into()).collect(),
         }

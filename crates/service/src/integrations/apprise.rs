@@ -10,8 +10,7 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json::{JsonKind, RawJson};
 use belfry_templates::plain;
-use mail_parser::MimeHeaders as _;
-use mail_parser::decoders::html::html_to_text;
+use mail_parser_0::decoders::html::html_to_text;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -113,14 +112,13 @@ impl AppriseRequest {
 
     fn parse_multipart(&mut self, content_type: &str, body: &[u8]) -> Option<()> {
         let raw = [format!("Content-Type: {content_type}\r\n\r\n").as_bytes(), body].concat();
-        let form = mime::parse(&raw).filter(|form| form.parts.iter().all(|part| !part.is_encoding_problem))?;
-        check_value_count(form.parts.len().saturating_sub(1)).ok()?;
-        for part in form.parts.iter().skip(1) {
+        let form = mime::parse(&raw).filter(|form| !form.root().parts().any(mime::is_damaged))?;
+        for part in form.root().parts().skip(1) {
             match part.attachment_name() {
-                Some(_) => self.files.push(mime::to_attachment(&raw, part, self.files.len() + 1, "")?),
+                Some(_) => self.files.push(mime::to_attachment(part, self.files.len() + 1, "")),
                 None => {
                     let name = part.content_disposition()?.attribute("name")?;
-                    self.add_value(name, String::from_utf8(mime::original_bytes(&raw, part)?.into_owned()).ok()?);
+                    self.add_value(name, String::from_utf8(part.decoded().into_owned()).ok()?);
                 }
             }
         }
@@ -241,7 +239,6 @@ impl AppriseRequest {
             traceparent: None,
             request_fields: Map::from_iter([("class".to_owned(), json!(class))]),
             fingerprint_json,
-            rejection_reason: None,
             relayed: None,
             content,
             to: to.into_iter().map(Into::into).collect(),

@@ -1,9 +1,7 @@
 //! Parses an email received over SMTP. It is taken apart and rebuilt, with one copy for each envelope recipient.
 
 mod body;
-mod charset;
 mod content;
-mod header_decoding;
 mod inline_images;
 mod preserved_headers;
 pub(super) mod relayed_headers;
@@ -15,7 +13,7 @@ use belfry_accept::request::MAX_NAME_CHARS;
 use belfry_core::policy::integrations::{Destination, SmtpRules};
 use belfry_domain::timeline::EntryPoint;
 use belfry_request::address;
-use mail_parser::{Addr, Address, Message};
+use mail_parser::{AddressList, Mailbox, Message};
 use serde_json::{Map, Value, json};
 
 use self::content::EmailContent;
@@ -35,15 +33,15 @@ pub fn parse_email(
     rules: &SmtpRules,
     fallback_key: String,
 ) -> Result<IntegrationMessage, &'static str> {
-    let message =
-        mime::parse(raw).ok_or("the message has no header, or has more than 500 parts or 1 MiB of headers")?;
+    let message = mime::parse(raw)
+        .ok_or("the message has no header, or has more than 1,000 parts, 64 levels or 1 MiB of headers")?;
     let header = |name: &str| {
         let mut matching_headers =
-            message.headers_raw().filter(|(header_name, _)| header_name.eq_ignore_ascii_case(name));
+            raw_headers(&message).filter(|(header_name, _)| header_name.eq_ignore_ascii_case(name));
         matching_headers.next().map(|(_, value)| to_single_line(value)).filter(|text| !text.is_empty())
     };
     let is_known_suffix = |name: &str| REQUEST_FIELD_HEADERS.contains(&name) || ["key", "recipient"].contains(&name);
-    if message.headers_raw().any(|(name, _)| {
+    if raw_headers(&message).any(|(name, _)| {
         name.to_lowercase().strip_prefix(BELFRY_HEADER_PREFIX).is_some_and(|suffix| !is_known_suffix(suffix))
     }) {
         return Err("unknown X-Belfry- header; must be one of Key, Class, Reference, Group, Scope and Recipient");
@@ -61,18 +59,14 @@ pub fn parse_email(
         return Err("X-Belfry-Recipient identifies one recipient, but the message has several recipients");
     }
     let request_fields = request_fields(rules, key.as_deref(), header);
-    let header_block = header_decoding::to_utf8(raw, message.root_part(), body::charset_label(&message));
-    let decoded_headers = mime::parse(&header_block).ok_or("the message's header cannot be parsed")?;
-    let EmailContent { fields: mut content, fingerprint_json, rejection } =
-        content::extract(raw, &message, decoded_headers.subject().unwrap_or_default())?;
-    content.extend(sender_fields(&decoded_headers));
+    let EmailContent { fields: mut content, fingerprint_json } = content::extract(&message)?;
+    content.extend(sender_fields(&message));
     content.extend(preserved_headers::collect(&message));
     let to_addressee = |email: &String| {
-        let mut visible_addresses =
-            [decoded_headers.to(), decoded_headers.cc(), decoded_headers.bcc()].into_iter().flat_map(header_addresses);
+        let mut visible_addresses = [message.to(), message.cc(), message.bcc()].into_iter().flat_map(header_addresses);
         let name = visible_addresses
             .find(|entry| entry.address().is_some_and(|address| address.eq_ignore_ascii_case(email)))
-            .and_then(Addr::name);
+            .and_then(|entry| entry.name());
         Addressee {
             destination: Destination::Email(email.clone()),
             name: name.map(str::to_owned),
@@ -85,9 +79,8 @@ pub fn parse_email(
         traceparent: header("traceparent").and_then(|text| parse_traceparent(&text)),
         request_fields,
         fingerprint_json,
-        rejection_reason: rejection,
         content,
-        relayed: rules.keep_headers.then(|| relayed_headers::collect(&message, &decoded_headers)),
+        relayed: rules.keep_headers.then(|| relayed_headers::collect(&message)),
         to: envelope_recipients.iter().map(to_addressee).collect(),
     })
 }
@@ -102,13 +95,18 @@ fn request_fields(rules: &SmtpRules, key: Option<&str>, header: impl Fn(&str) ->
     fields
 }
 
-fn header_addresses<'a, 'x>(header: Option<&'a Address<'x>>) -> impl Iterator<Item = &'a Addr<'x>> {
-    header.into_iter().flat_map(Address::iter)
+/// Returns each header's name and value as written, without those that are not UTF-8.
+fn raw_headers<'m>(message: &'m Message<'_>) -> impl Iterator<Item = (&'m str, &'m str)> {
+    message.headers().iter().filter_map(|header| Some((header.raw_name(), str::from_utf8(header.raw_value()).ok()?)))
+}
+
+fn header_addresses(header: Option<AddressList<'_>>) -> impl Iterator<Item = Mailbox<'_>> {
+    header.into_iter().flat_map(|list| list.mailboxes())
 }
 
 /// Returns the `from` and `reply_to` content fields.
 fn sender_fields(message: &Message<'_>) -> Map<String, Value> {
-    let mailboxes = |header: Option<&Address<'_>>| -> Vec<String> {
+    let mailboxes = |header: Option<AddressList<'_>>| -> Vec<String> {
         header_addresses(header)
             .filter_map(|entry| Some(mime::format_mailbox(entry.name(), entry.address()?)))
             .collect()

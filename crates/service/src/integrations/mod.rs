@@ -7,7 +7,6 @@ pub mod apprise;
 mod dedup_window;
 pub mod mail;
 mod mime;
-mod mime_size;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +22,6 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, hex, sha256};
 use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
-use belfry_request::fields::FieldProblem;
 use belfry_request::{address, json};
 use belfry_templates::inputs::RelayedHeaders;
 use serde_json::{Map, Value, json};
@@ -54,8 +52,6 @@ pub struct IntegrationMessage {
     /// The parts that must be equal in a duplicate, as JSON. Not the whole message: relays add headers, and redundant
     /// senders differ in their links.
     pub fingerprint_json: String,
-    /// Why the message is rejected, unless it is a duplicate of a stored one.
-    pub rejection_reason: Option<&'static str>,
     /// The headers that each copy of an email keeps, if the SMTP server acts as a relay.
     pub relayed: Option<RelayedHeaders>,
     pub to: Vec<Addressee>,
@@ -177,10 +173,7 @@ impl IntegrationService {
         let relayed =
             message.relayed.as_ref().map(|headers| mail::relayed_headers::for_recipient(headers, &destination));
         let intent = DerivedIntent::Copy { id, arrival: &arrival, relayed: relayed.as_ref() };
-        let mut candidate = self.intake.prepare_derived(intent, context, &parse(request.as_bytes())?).await;
-        if let Some(reason) = message.rejection_reason {
-            candidate.refuse(FieldProblem::new("", reason));
-        }
+        let candidate = self.intake.prepare_derived(intent, context, &parse(request.as_bytes())?).await;
         let planned = candidate.into_planned().map(|mut new_notification| {
             new_notification.notification.fingerprint = message_fingerprint.clone();
             new_notification

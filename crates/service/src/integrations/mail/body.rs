@@ -1,12 +1,13 @@
 //! Separates an email's body, in text and in HTML, from its other parts.
 
-use std::collections::BTreeSet;
+use mail_parser::{Charset, Message, MessagePart, PartKind, html_to_text, text_to_html};
 
-use mail_parser::decoders::html::{html_to_text, text_to_html};
-use mail_parser::{Message, MessagePart, MimeHeaders as _};
-
-use super::charset;
 use crate::integrations::strip_control_chars;
+
+/// Charset labels that programs in the C locale declare for any text. The parser reads them as Windows-1252.
+const ASCII_LABELS: [&str; 4] = ["us-ascii", "us_ascii", "ascii", "ansi_x3.4-1968"];
+/// Starts the ISO 2022 escape sequences that switch to a multi-byte character set. Such text is also valid UTF-8.
+const MULTI_BYTE_ESCAPE: &str = "\u{1b}$";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum BodyFormat {
@@ -16,7 +17,7 @@ enum BodyFormat {
 
 impl BodyFormat {
     fn of(part: &MessagePart<'_>) -> Self {
-        if part.is_text_html() { Self::Html } else { Self::Text }
+        if matches!(part.kind(), PartKind::Html) { Self::Html } else { Self::Text }
     }
 
     /// Converts the text of `part` to this format.
@@ -30,45 +31,46 @@ impl BodyFormat {
 }
 
 /// An email's body. A field is empty if no part is originally in that format.
-#[derive(Default)]
 pub(super) struct Body {
     pub text: String,
     pub html: String,
 }
 
 impl Body {
-    /// Returns the body to send, or `None` if a part is not valid in its character set.
-    pub(super) fn decode(raw: &[u8], message: &Message<'_>) -> Option<Self> {
-        Self::join(message, |part, format| Some(format.convert(part, &charset::decode_part(raw, part)?)))
-    }
-
-    /// Returns the body as the MIME parser reads it without Belfry's charset decoding, or `None` if that loses
-    /// characters. The result is part of the email's fingerprint, so it must never change.
-    pub(super) fn from_parser_text(message: &Message<'_>) -> Option<Self> {
-        Self::join(message, |part, format| {
-            let text = format.convert(part, part.text_contents()?);
-            (charset::is_labelled_utf8(part) || !text.contains(char::REPLACEMENT_CHARACTER)).then_some(text)
-        })
-    }
-
+    /// Returns the body, or `None` if a part is not valid in its character set.
+    ///
     /// Joins all body parts in each format. Consecutive parts are not alternatives, so each is converted to that
     /// format. Otherwise an HTML reader would see a footer but not the text above it.
-    fn join(message: &Message<'_>, read_part: impl Fn(&MessagePart<'_>, BodyFormat) -> Option<String>) -> Option<Self> {
-        let join_parts = |part_ids: &[u32], format: BodyFormat| -> Option<String> {
-            let parts: Vec<&MessagePart<'_>> =
-                part_ids.iter().filter(|id| is_body(message, **id)).filter_map(|id| message.part(*id)).collect();
+    pub(super) fn decode(message: &Message<'_>) -> Option<Self> {
+        let join_parts = |mut parts: Vec<MessagePart<'_>>, format: BodyFormat| -> Option<String> {
+            parts.retain(|part| is_body(message, part));
             if !parts.iter().any(|part| BodyFormat::of(part) == format) {
                 return Some(String::new());
             }
             let texts: Option<Vec<String>> =
-                parts.iter().map(|part| Some(normalize_text(&read_part(part, format)?))).collect();
+                parts.iter().map(|part| Some(normalize_text(&format.convert(part, &decode_text(part)?)))).collect();
             Some(texts?.join("\n"))
         };
         Some(Self {
-            text: join_parts(&message.text_body, BodyFormat::Text)?,
-            html: join_parts(&message.html_body, BodyFormat::Html)?,
+            text: join_parts(message.text_body().collect(), BodyFormat::Text)?,
+            html: join_parts(message.html_body().collect(), BodyFormat::Html)?,
         })
     }
+}
+
+/// Returns the text of a text part, or `None` if it is not valid in its character set. That is UTF-8 if the label is
+/// missing, unknown or ASCII. Text that is labelled UTF-8 gets replacement characters instead, as when a log was cut.
+pub(super) fn decode_text(part: &MessagePart<'_>) -> Option<String> {
+    let label = part.content_type().and_then(|kind| kind.attribute("charset")).unwrap_or_default().to_lowercase();
+    let charset = Charset::from_label(label.as_bytes()).filter(|_| !ASCII_LABELS.contains(&label.as_str()));
+    let bytes = part.is_text().then(|| part.decoded())?;
+    let (text, is_malformed) = charset.unwrap_or(Charset::Utf8).decode_checked(&bytes);
+    (label == "utf-8" || !is_malformed && !text.contains(MULTI_BYTE_ESCAPE)).then(|| text.into_owned())
+}
+
+/// Whether the parser could decode the text of a header.
+pub(super) fn is_decoded(text: &str) -> bool {
+    !text.contains(char::REPLACEMENT_CHARACTER) && !text.contains(MULTI_BYTE_ESCAPE)
 }
 
 /// Converts line endings to LF and removes the control characters that a request may not contain.
@@ -76,22 +78,15 @@ pub(super) fn normalize_text(text: &str) -> String {
     strip_control_chars(&text.replace("\r\n", "\n"))
 }
 
-/// Whether a part that the parser lists as a body really belongs to the body. The parser lists every inline part, even
-/// a file with a name.
-fn is_body(message: &Message<'_>, part_id: u32) -> bool {
-    let is_first_body_part = [&message.text_body, &message.html_body].iter().any(|ids| ids.first() == Some(&part_id));
-    message.part(part_id).is_some_and(|part| part.is_text() && (is_first_body_part || part.attachment_name().is_none()))
+/// Whether a part belongs to the body. The parser lists every inline part as a body, even a file with a name.
+fn is_body(message: &Message<'_>, part: &MessagePart<'_>) -> bool {
+    let first_parts = [message.text_body().next(), message.html_body().next()];
+    let is_first = first_parts.iter().flatten().any(|first| first.id() == part.id());
+    part.is_text() && (part.in_text_body() || part.in_html_body()) && (is_first || part.attachment_name().is_none())
 }
 
-/// Returns the parts that have content but are not in the body, with their ids, in order.
-pub(super) fn non_body_parts<'m>(message: &'m Message<'m>) -> Vec<(u32, &'m MessagePart<'m>)> {
-    let listed_as_body: BTreeSet<u32> = message.text_body.iter().chain(&message.html_body).copied().collect();
-    let all_ids: BTreeSet<u32> = listed_as_body.iter().chain(&message.attachments).copied().collect();
-    let non_body_ids = all_ids.into_iter().filter(|id| !(listed_as_body.contains(id) && is_body(message, *id)));
-    non_body_ids.filter_map(|id| Some((id, message.part(id)?))).collect()
-}
-
-/// Returns the character set that the body declares first.
-pub(super) fn charset_label<'m>(message: &'m Message<'_>) -> Option<&'m str> {
-    message.text_body.iter().chain(&message.html_body).find_map(|id| charset::label(message.part(*id)?))
+/// Returns the parts that have content but are not in the body, in order.
+pub(super) fn non_body_parts<'m>(message: &'m Message<'_>) -> Vec<MessagePart<'m>> {
+    let has_content = |part: &MessagePart<'_>| part.in_text_body() || part.in_html_body() || part.is_attachment();
+    message.root().parts().filter(|part| has_content(part) && !is_body(message, part)).collect()
 }

@@ -1,18 +1,15 @@
 //! Converts a received email's subject and parts into the content of a request, and into its fingerprint.
 //!
-//! The fingerprint covers the email as the MIME parser alone reads it, with every part outside the body as an
-//! attachment. That form never changes, so a node of any version recognises a retry as a duplicate, even if the
-//! versions decode or rebuild the email differently. Belfry's own decoding is fingerprinted only for text that the
-//! parser cannot read at all.
+//! The fingerprint has every part outside the body as an attachment, however the email is rebuilt. It is stored, so if
+//! its form changes, a retry across the upgrade is rejected as a conflict.
 
-use belfry_core::message::mail::{MAX_ALTERNATIVES, alternative_type_error};
+use belfry_core::message::mail::{MAX_ALTERNATIVES, MAX_FILENAME_LEN, alternative_type_error};
 use belfry_templates::MAX_BODY_BYTES;
-use mail_parser::{Message, MessagePart, MimeHeaders as _, PartType};
+use mail_parser::{Message, MessagePart};
 use serde_json::{Map, Value, json};
 
 use super::body::{self, Body};
 use super::inline_images::InlineImages;
-use super::{charset, header_decoding};
 use crate::integrations::{content_hashes_json, mime, to_single_line};
 
 const UNDECODABLE_TEXT_MESSAGE: &str =
@@ -22,52 +19,34 @@ pub(super) struct EmailContent {
     /// The request's content fields: `subject`, `text`, `html`, `attachments` and `alternatives`.
     pub fields: Map<String, Value>,
     pub fingerprint_json: String,
-    /// Why the email cannot be sent. The error is deferred because the email may be a duplicate of a stored one, which
-    /// its fingerprint will show.
-    pub rejection: Option<&'static str>,
 }
 
-/// Extracts the content. `subject` is already decoded.
+/// Extracts the content.
 ///
 /// # Errors
 /// Why the email is rejected.
-pub(super) fn extract(raw: &[u8], message: &Message<'_>, subject: &str) -> Result<EmailContent, &'static str> {
+pub(super) fn extract(message: &Message<'_>) -> Result<EmailContent, &'static str> {
     check_parts_can_be_rebuilt(message)?;
-    let intact_subject =
-        |subject: &str| Some(to_single_line(subject)).filter(|text| !text.contains(char::REPLACEMENT_CHARACTER));
-    let (parser_subject, subject) = (intact_subject(message.subject().unwrap_or_default()), intact_subject(subject));
-    let (parser_body, body) = (Body::from_parser_text(message), Body::decode(raw, message));
-    let fingerprint_subject = parser_subject.as_ref().or(subject.as_ref()).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
-    let fingerprint_body = parser_body.as_ref().or(body.as_ref()).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
+    let subject = Some(message.subject().unwrap_or_default()).filter(|subject| body::is_decoded(subject));
+    let (subject, body) = subject.map(to_single_line).zip(Body::decode(message)).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
 
     let parts = body::non_body_parts(message);
-    let files: Option<Vec<Value>> = parts
-        .iter()
-        .zip(1..)
-        .map(|((_, part), part_number)| mime::to_attachment(raw, part, part_number, &fingerprint_body.html))
-        .collect();
-    let mut fingerprint_fields = text_fields(fingerprint_subject, &fingerprint_body.text, &fingerprint_body.html);
-    fingerprint_fields.insert("attachments".into(), Value::Array(files.ok_or("an attachment cannot be decoded")?));
+    let files = parts.iter().zip(1..).map(|(part, part_number)| mime::to_attachment(*part, part_number, &body.html));
+    let mut fingerprint_fields = text_fields(&subject, &body.text, &body.html);
+    fingerprint_fields.insert("attachments".into(), files.collect());
     let fingerprint_json = content_hashes_json(&fingerprint_fields);
-    let (Some(subject), Some(body)) = (subject, body) else {
-        return Ok(EmailContent {
-            fields: fingerprint_fields,
-            fingerprint_json,
-            rejection: Some(UNDECODABLE_TEXT_MESSAGE),
-        });
-    };
 
     let files =
         fingerprint_fields.get_mut("attachments").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default();
     let mut images = InlineImages::new(&body.html);
     let (mut attachments, mut alternatives) = (Vec::new(), Vec::new());
-    for ((id, part), mut file) in parts.into_iter().zip(files) {
-        let may_be_alternative = alternatives.len() < MAX_ALTERNATIVES && is_alternative(message, id, part);
-        if may_be_alternative && let Some(alternative) = to_alternative(raw, part) {
+    for (part, mut file) in parts.into_iter().zip(files) {
+        let may_be_alternative = alternatives.len() < MAX_ALTERNATIVES && is_alternative(&part);
+        if may_be_alternative && let Some(alternative) = to_alternative(&part) {
             alternatives.push(alternative);
             continue;
         }
-        if let Some(filename) = header_decoding::filename(raw, part, body::charset_label(message)) {
+        if let Some(filename) = part.attachment_name().and_then(without_directory) {
             file["filename"] = filename.into();
         }
         if let Some(fields) = file.as_object_mut() {
@@ -82,18 +61,31 @@ pub(super) fn extract(raw: &[u8], message: &Message<'_>, subject: &str) -> Resul
     if !alternatives.is_empty() {
         fields.insert("alternatives".into(), Value::Array(alternatives));
     }
-    Ok(EmailContent { fields, fingerprint_json, rejection: None })
+    Ok(EmailContent { fields, fingerprint_json })
+}
+
+/// Removes the directory from a path. In any other name a slash is part of the text, as in `invoice 1/2.pdf`, and becomes
+/// an underscore.
+fn without_directory(name: &str) -> Option<String> {
+    const SEPARATORS: [char; 2] = ['/', '\\'];
+    let (first_segment, _) = name.split_once(SEPARATORS).unwrap_or((name, ""));
+    let is_drive = first_segment.len() == 2 && first_segment.ends_with(':');
+    let is_path = is_drive || ["", ".", "..", "~"].contains(&first_segment);
+    if is_path || name.chars().count() > MAX_FILENAME_LEN {
+        return mime::base_name(name).map(str::to_owned);
+    }
+    Some(name.replace(SEPARATORS, "_"))
 }
 
 fn check_parts_can_be_rebuilt(message: &Message<'_>) -> Result<(), &'static str> {
-    let is_signed_or_encrypted = |part: &MessagePart<'_>| {
+    let is_signed_or_encrypted = |part: MessagePart<'_>| {
         let subtypes = ["signed", "encrypted", "pkcs7-mime", "x-pkcs7-mime"];
         part.content_type().and_then(|kind| kind.subtype()).is_some_and(|kind| subtypes.contains(&kind))
     };
-    if message.parts.iter().any(is_signed_or_encrypted) {
+    if message.root().parts().any(is_signed_or_encrypted) {
         return Err("the message is signed or encrypted, which cannot be preserved when it is rebuilt");
     }
-    if message.parts.iter().any(|part| part.is_encoding_problem) {
+    if message.root().parts().any(mime::is_damaged) {
         return Err("a MIME part cannot be decoded, or lacks its closing boundary");
     }
     Ok(())
@@ -111,18 +103,16 @@ fn text_fields(subject: &str, text: &str, html: &str) -> Map<String, Value> {
 
 /// Whether a part is another form of the body: a child of `multipart/alternative`, or an invitation that is the whole
 /// email.
-fn is_alternative(message: &Message<'_>, id: u32, part: &MessagePart<'_>) -> bool {
-    let is_alternative_parent = |parent: &MessagePart<'_>| {
-        parent.is_content_type("multipart", "alternative")
-            && matches!(&parent.body, PartType::Multipart(children) if children.contains(&id))
-    };
+fn is_alternative(part: &MessagePart<'_>) -> bool {
     let is_file = part.content_disposition().is_some_and(|disposition| disposition.is_attachment());
-    let is_whole_invitation = id == 0 && part.is_content_type("text", "calendar");
-    !is_file && (is_whole_invitation || message.parts.iter().any(is_alternative_parent))
+    let is_whole_invitation = part.id() == 0 && part.is_content_type("text", "calendar");
+    !is_file
+        && (is_whole_invitation
+            || part.parent().is_some_and(|parent| parent.is_content_type("multipart", "alternative")))
 }
 
 /// Converts a part into a request's alternative. Returns `None` if a request would not accept its type or text.
-fn to_alternative(raw: &[u8], part: &MessagePart<'_>) -> Option<Value> {
+fn to_alternative(part: &MessagePart<'_>) -> Option<Value> {
     let declared_type = part.content_type()?;
     let parameter = |name: &str| Some(format!("; {name}={}", declared_type.attribute(name)?));
     let parameters: String = ["method", "component"].into_iter().filter_map(parameter).collect();
@@ -130,7 +120,7 @@ fn to_alternative(raw: &[u8], part: &MessagePart<'_>) -> Option<Value> {
     if alternative_type_error(&content_type).is_some() {
         return None;
     }
-    let text = body::normalize_text(&charset::decode_part(raw, part)?);
+    let text = body::normalize_text(&body::decode_text(part)?);
     // iCalendar line folding can split a multi-byte character. Such a part stays an attachment, with its bytes intact.
     let is_intact = (1..=MAX_BODY_BYTES).contains(&text.len()) && !text.contains(char::REPLACEMENT_CHARACTER);
     is_intact.then(|| json!({"content_type": content_type, "text": text}))

@@ -32,7 +32,7 @@ const BLIND_RECIPIENT_WORDS: [&str; 2] = ["bcc", "rcpt"];
 /// request may not set are dropped.
 pub(super) fn collect(message: &Message<'_>) -> Map<String, Value> {
     let (mut headers, mut raw_headers, mut seen_names) = (Map::new(), Vec::new(), BTreeSet::new());
-    for (name, value) in message.headers_raw() {
+    for (name, value) in super::raw_headers(message) {
         let lowercase_name = name.to_lowercase();
         let mut value = to_single_line(value);
         if lowercase_name == "references" && value.len() > MAX_HEADER_VALUE_LEN {

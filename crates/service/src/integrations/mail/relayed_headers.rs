@@ -5,7 +5,7 @@ use belfry_core::message::{Mailbox, OriginalHeaders};
 use belfry_core::policy::integrations::MAX_SMTP_RECIPIENTS;
 use belfry_request::address;
 use belfry_templates::inputs::RelayedHeaders;
-use mail_parser::{Address, Message};
+use mail_parser::{AddressList, Message};
 
 use super::header_addresses;
 use super::preserved_headers::shorten_references;
@@ -16,9 +16,8 @@ const MAX_MESSAGE_ID_LEN: usize = 898;
 /// Maximum length of References. Each copy stores it, and receivers limit the size of the header section.
 const MAX_REFERENCES_LEN: usize = 16 * 1024;
 
-/// Collects the headers of `message`. `decoded` has its address headers in UTF-8.
-pub(super) fn collect(message: &Message<'_>, decoded: &Message<'_>) -> RelayedHeaders {
-    let (mut to, mut cc) = (mailboxes(decoded.to()), mailboxes(decoded.cc()));
+pub(super) fn collect(message: &Message<'_>) -> RelayedHeaders {
+    let (mut to, mut cc) = (mailboxes(message.to()), mailboxes(message.cc()));
     // Every copy stores the lists, so their total size grows with the square of their length.
     if to.len() + cc.len() > MAX_SMTP_RECIPIENTS {
         to.clear();
@@ -29,10 +28,10 @@ pub(super) fn collect(message: &Message<'_>, decoded: &Message<'_>) -> RelayedHe
             && id.contains('@')
             && id.bytes().all(|byte| byte.is_ascii_graphic() && !b"<>".contains(&byte))
     };
-    let references = message.headers_raw().find(|(name, _)| name.eq_ignore_ascii_case("references"));
+    let references = super::raw_headers(message).find(|(name, _)| name.eq_ignore_ascii_case("references"));
     let references = references.map(|(_, value)| to_single_line(value));
     let original = OriginalHeaders {
-        sender: mailboxes(decoded.sender()).into_iter().next(),
+        sender: mailboxes(message.sender()).into_iter().next(),
         message_id: message.message_id().filter(is_valid_id).map(|id| format!("<{id}>")),
         references: references
             .filter(|value| value.len() > MAX_HEADER_VALUE_LEN)
@@ -55,7 +54,7 @@ pub(in crate::integrations) fn for_recipient(headers: &RelayedHeaders, recipient
 }
 
 /// Returns the valid mailboxes of a header, including those in groups.
-fn mailboxes(header: Option<&Address<'_>>) -> Vec<Mailbox> {
+fn mailboxes(header: Option<AddressList<'_>>) -> Vec<Mailbox> {
     header_addresses(header)
         .filter_map(|entry| address::parse_mailbox(&mime::format_mailbox(entry.name(), entry.address()?)).ok())
         .take(MAX_SMTP_RECIPIENTS + 1)
