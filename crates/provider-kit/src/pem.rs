@@ -5,8 +5,6 @@ use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 
-const CONVERT_HINT: &str = "convert it with openssl pkey -in OLD -out NEW";
-
 /// Parses a key for ES256 (RFC 7518 3.4) and returns it with its DER encoding.
 ///
 /// # Errors
@@ -15,11 +13,7 @@ pub fn parse_p256_key(text: &str) -> Result<(EcdsaKeyPair, PrivatePkcs8KeyDer<'s
     let der = parse_pkcs8_key(text)?;
     match EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, der.secret_pkcs8_der(), &SystemRandom::new()) {
         Ok(key_pair) => Ok((key_pair, der)),
-        Err(_) => Err(match detect_key_type(der.secret_pkcs8_der()) {
-            Some("P-256") => format!("contains a P-256 key without its public key; {CONVERT_HINT}"),
-            Some(kind) => format!("contains the wrong type of key ({kind}); expected a P-256 key"),
-            None => "contains the wrong type of key; expected a P-256 key".to_owned(),
-        }),
+        Err(_) => Err("contains the wrong type of key; expected a P-256 key that includes its public key".to_owned()),
     }
 }
 
@@ -32,7 +26,8 @@ pub fn parse_pkcs8_key(text: &str) -> Result<PrivatePkcs8KeyDer<'static>, String
     parse(text).or_else(|| parse(&restore_line_breaks(text)?)).ok_or_else(|| describe_invalid_key(text))
 }
 
-/// Forms and environment variables often remove a key's line breaks, or turn them into spaces.
+/// Forms and environment variables often remove a key's line breaks, or turn them into spaces. Stored providers
+/// have such keys.
 fn restore_line_breaks(text: &str) -> Option<String> {
     const BEGIN: &str = "-----BEGIN PRIVATE KEY-----";
     const END: &str = "-----END PRIVATE KEY-----";
@@ -48,7 +43,9 @@ pub(super) fn describe_invalid_key(text: &str) -> String {
     if contains("BEGIN ENCRYPTED PRIVATE KEY") || contains("Proc-Type: 4,ENCRYPTED") {
         "is encrypted, and passphrases are not supported; decrypt it with openssl pkey -in OLD -out NEW".to_owned()
     } else if contains("BEGIN EC PRIVATE KEY") || contains("BEGIN RSA PRIVATE KEY") {
-        format!("contains a key in a legacy format instead of PKCS#8 (BEGIN PRIVATE KEY); {CONVERT_HINT}")
+        "contains a key in a legacy format instead of PKCS#8 (BEGIN PRIVATE KEY); convert it with openssl pkey -in OLD \
+         -out NEW"
+            .to_owned()
     } else if contains("BEGIN PRIVATE KEY") && contains("\\n") {
         format!("contains a literal \\n instead of line breaks; {EXPECTED}, on separate lines")
     } else if contains("BEGIN PRIVATE KEY") && !text.trim().contains('\n') {
@@ -68,21 +65,6 @@ pub(super) fn describe_invalid_key(text: &str) -> String {
     }
 }
 
-/// Identifies a key's type by the algorithm and curve OIDs at the start of a PKCS#8 key (RFC 5208 5).
-fn detect_key_type(der: &[u8]) -> Option<&'static str> {
-    const KEY_TYPE_OIDS: [(&[u8], &str); 6] = [
-        (&[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07], "P-256"),
-        (&[0x2b, 0x81, 0x04, 0x00, 0x22], "P-384"),
-        (&[0x2b, 0x81, 0x04, 0x00, 0x23], "P-521"),
-        (&[0x2b, 0x81, 0x04, 0x00, 0x0a], "secp256k1"),
-        (&[0x2b, 0x65, 0x70], "Ed25519"),
-        (&[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01], "RSA"),
-    ];
-    let prefix = &der[..der.len().min(40)];
-    let contains_oid = |oid: &[u8]| prefix.windows(oid.len()).any(|window| window == oid);
-    KEY_TYPE_OIDS.iter().find(|(oid, _)| contains_oid(oid)).map(|(_, kind)| *kind)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -96,11 +78,10 @@ mod tests {
     }
 
     #[test]
-    fn error_names_the_wrong_key_type() {
+    fn only_a_p256_key_is_accepted() {
         assert!(parse_p256_key(&generate_key(&rcgen::PKCS_ECDSA_P256_SHA256)).is_ok());
-        for (alg, kind) in [(&rcgen::PKCS_ECDSA_P384_SHA384, "P-384"), (&rcgen::PKCS_ED25519, "Ed25519")] {
-            let expected = format!("contains the wrong type of key ({kind}); expected a P-256 key");
-            assert_eq!(error_message(&generate_key(alg)), expected);
+        for alg in [&rcgen::PKCS_ECDSA_P384_SHA384, &rcgen::PKCS_ED25519] {
+            assert!(error_message(&generate_key(alg)).starts_with("contains the wrong type of key; expected a P-256"));
         }
     }
 

@@ -225,7 +225,7 @@ fn every_error_explains_the_fix() {
         ),
         (
             with_signing_key(p384_key.expose_secret()),
-            "key: contains the wrong type of key (P-384); expected a P-256 key (Apple's AuthKey",
+            "key: contains the wrong type of key; expected a P-256 key that includes its public key (Apple's AuthKey",
         ),
         (with_signing_key(&pem_with_label("ENCRYPTED PRIVATE KEY")), "key: is encrypted"),
         (with_signing_key(&certificate), "key: contains a certificate without its key"),
