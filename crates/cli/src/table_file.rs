@@ -19,9 +19,9 @@ pub struct TableArgs {
     /// Use a column as this field, such as Contact=email, or skip it with COLUMN=ignore; repeat for several
     #[arg(long, value_name = "COLUMN=FIELD")]
     map: Vec<String>,
-    /// The file's encoding, such as windows-1250, if it is not UTF-8, UTF-16 or Windows-1252
+    /// The file's encoding, such as windows-1250, if it is not UTF-8 and has no byte order mark
     #[arg(long)]
-    encoding: Option<String>,
+    pub(crate) encoding: Option<String>,
     /// The sheet of a workbook; defaults to the first visible one that has a header
     #[arg(long)]
     sheet: Option<String>,

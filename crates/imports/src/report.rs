@@ -28,7 +28,7 @@ pub struct Report {
     pub errors: Vec<LineMessage>,
     pub warnings: Vec<LineMessage>,
     pub unlisted_warnings: usize,
-    /// Whether the file's encoding or quoting is damaged, so that rows may have been missed.
+    /// Whether the file's quoting is damaged, so that rows may have been missed.
     pub damaged: bool,
 }
 

@@ -49,6 +49,8 @@ pub enum ProblemKind {
     UnknownField,
     /// No row of a table names a known column.
     HeaderNotFound,
+    /// A table has bytes that are not valid in its encoding.
+    InvalidEncoding,
     /// A workflow's step depends on opens or clicks that are not tracked.
     NotTracked,
     /// A template lacks the unsubscribe link that its class offers.
@@ -65,6 +67,7 @@ impl ProblemKind {
             Self::MissingAddress | Self::UnknownField | Self::Forbidden => None,
             Self::NoProvider => Some("no_provider"),
             Self::HeaderNotFound => Some("header_not_found"),
+            Self::InvalidEncoding => Some("invalid_encoding"),
             Self::NotTracked => Some("not_tracked"),
             Self::MissingUnsubscribe => Some("missing_unsubscribe"),
         }

@@ -32,7 +32,7 @@ pub struct LineProblem {
     pub line: u64,
     /// Completes a sentence that begins with "line N", such as "is longer than 256 bytes".
     pub message: String,
-    /// Whether the encoding or quoting is damaged, in which case other rows may be wrong too.
+    /// Whether the quoting is damaged, in which case other rows may be wrong too.
     pub is_corruption: bool,
     /// For a row with too many cells: its cells in their own columns, and counted from the end. Each is in its place in
     /// one of the two. Only an opt-out is read from them, because that must not be lost.
@@ -61,6 +61,11 @@ pub enum TableError {
     /// Completes a sentence that begins with "the file".
     #[error("the file {0}")]
     File(String),
+    #[error(
+        "line {line} is not {encoding}; save the file from Excel as \"CSV UTF-8\", or name its encoding with the \
+         encoding option, such as windows-1250"
+    )]
+    Encoding { line: u64, encoding: String },
 }
 
 /// A row that has at least one cell with content.

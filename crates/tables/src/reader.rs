@@ -6,7 +6,7 @@ use crate::options::Options;
 use crate::text::TextReader;
 use crate::workbook::{MAX_WORKBOOK_BYTES, Workbook};
 
-/// Number of leading bytes that decide the format and the encoding.
+/// Number of leading bytes that decide the format.
 const FORMAT_DETECTION_BYTES: usize = 512;
 const ZIP_SIGNATURE: &[u8] = b"PK\x03\x04";
 /// Signatures of formats that cannot be read, each with its explanation.
@@ -97,8 +97,7 @@ impl TableReader {
             return self.push(&bytes, items);
         }
         let head = &bytes[..bytes.len().min(FORMAT_DETECTION_BYTES)];
-        let (reader, bom_length) = TextReader::new(head, self.schema, &self.options);
-        self.state = ReaderState::Text(Box::new(reader));
-        self.push(&bytes[bom_length..], items)
+        self.state = ReaderState::Text(Box::new(TextReader::new(head, self.schema, &self.options)?));
+        self.push(&bytes, items)
     }
 }

@@ -8,6 +8,7 @@ mod cancel;
 mod check_config;
 mod contact_lists;
 mod doctor;
+mod encodings;
 mod first_run;
 mod imports;
 mod keys;

@@ -48,8 +48,8 @@ const MAX_PEEK_BYTES: usize = 1024;
 
 /// Upload an audience
 ///
-/// Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx workbook, JSON
-/// lines, a JSON array, or one address per line. It replaces the current audience once the upload is complete; until
+/// Upload a file of up to millions of rows: delimited text, an .xlsx workbook, JSON lines,
+/// a JSON array, or one address per line. It replaces the current audience once the upload is complete; until
 /// then the current audience remains, and an interrupted upload is discarded. Rows that cannot be parsed are skipped
 /// and reported by line number. So are rows that have opted out, or whose consent is not understood: `consent` lists
 /// each value of the columns that look like consent, with its effect.
@@ -70,7 +70,7 @@ const MAX_PEEK_BYTES: usize = 1024;
     params(
         ("id" = String, Path, description = "The broadcast ID (`brc_…`)."),
         ("map" = Option<String>, Query, description = "Overrides how columns are understood: `COLUMN=FIELD`, separated by commas. `FIELD` is `id`, a member of `to`, a template variable, or `ignore`."),
-        ("encoding" = Option<String>, Query, description = "The file's encoding, such as `windows-1250`, if it is not UTF-8, UTF-16 or Windows-1252."),
+        ("encoding" = Option<String>, Query, description = "The file's encoding, such as `windows-1250`, if it is not UTF-8 and has no byte order mark. A file with bytes that are not valid in its encoding is rejected."),
         ("sheet" = Option<String>, Query, description = "The sheet of a workbook. Defaults to the first visible one that has a header."),
         ("country" = Option<String>, Query, description = "The country of phone numbers without a country code, such as `SE`, or `international` for numbers that lack only the plus."),
         ("decimal" = Option<String>, Query, description = "The decimal mark of numbers such as `1.200`: `point` or `comma`."),

@@ -187,7 +187,7 @@ pub struct AudienceUploadView {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub warnings: Vec<WarningView>,
-    /// The first sign of damaged encoding or quoting. Other rows may be wrong too, so check the file before starting.
+    /// The first sign of damaged quoting. Other rows may be wrong too, so check the file before starting.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub damage: Option<RowProblemView>,

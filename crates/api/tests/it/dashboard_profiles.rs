@@ -106,6 +106,22 @@ async fn a_file_is_checked_without_storing_and_then_imported_with_its_opt_outs()
 }
 
 #[tokio::test]
+async fn a_file_that_is_not_utf8_is_imported_only_in_a_named_encoding() {
+    let app = dashboard_app().await;
+    let operator = app.sign_in(Role::Operator).await;
+    for (id, bytes, name) in [("windows-1250", &b"Dvo\xf8\xe1k"[..], "Dvořák"), ("windows-1254", b"Ay\xfee", "Ayşe")]
+    {
+        let file = [format!("user_id,name\n{id}-first,Ann\n{id},").as_bytes(), bytes].concat();
+        let error = &upload(&operator, "import/check", file.clone()).await.json()["errors"][0];
+        assert_eq!([&error["pointer"], &error["code"]], ["/query/encoding", "invalid_encoding"]);
+        assert!(upload(&operator, "import", file.clone()).await.text.contains("line 3 is not UTF-8"));
+        assert_eq!(app.get(&format!("/v1/recipients/{id}-first")).await.status, 404);
+        upload(&operator, &format!("import?encoding={id}"), file).await;
+        assert_eq!(app.get(&format!("/v1/recipients/{id}")).await.json()["name"], name);
+    }
+}
+
+#[tokio::test]
 async fn a_file_without_ids_is_refused_until_its_addresses_are_named_as_ids() {
     let app = dashboard_app().await;
     let operator = app.sign_in(Role::Operator).await;

@@ -24,7 +24,7 @@ pub struct SendBroadcastArgs {
     audience: AudienceArgs,
     #[command(flatten)]
     new: CreateBroadcastArgs,
-    /// Start without asking for confirmation, unless the file's encoding or quoting is damaged
+    /// Start without asking for confirmation, unless the file's quoting is damaged
     #[arg(long)]
     yes: bool,
     /// Start the broadcast and do not wait for it to finish

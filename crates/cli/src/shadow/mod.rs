@@ -22,6 +22,7 @@ use super::exit::{CommandError, Exit};
 use super::filters::flag_for_pointer;
 use super::find::search_request;
 use super::progress::Progress;
+use super::table_file::TableArgs;
 use super::terminal::{Format, OutputStyle, format_table, print, print_json};
 
 /// Maximum number of concurrent searches.
@@ -39,6 +40,9 @@ pub enum ShadowCommand {
 pub struct CompareArgs {
     /// One row per message sent: CSV with a header, .xlsx or JSON; needs key or reference, and optionally channel and to
     file: PathBuf,
+    /// The file's encoding, such as windows-1250, if it is not UTF-8 and has no byte order mark
+    #[arg(long)]
+    encoding: Option<String>,
     /// Expect in the list only what Belfry accepted at or after this time, such as 2026-12-24T18:00:00Z; defaults to
     /// everything
     #[arg(long, value_name = "TIME")]
@@ -64,7 +68,9 @@ struct ShadowReport {
 }
 
 pub async fn run(context: &CommandContext, ShadowCommand::Compare(args): &ShadowCommand) -> anyhow::Result<Exit> {
-    let sent_messages = rows::read_sent_messages(&args.file)?;
+    let mut table = TableArgs::default();
+    table.encoding.clone_from(&args.encoding);
+    let sent_messages = rows::read_sent_messages(&args.file, &table.to_options()?)?;
     let client = Client::discover(&args.server, &context.load_config()?)?;
     let (mut report, mut matched_delivery_ids) = (ShadowReport::default(), HashSet::new());
     let mut progress = Progress::new("messages", Some(sent_messages.len()));

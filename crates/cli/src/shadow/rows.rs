@@ -50,10 +50,10 @@ pub struct CountedMessage {
 
 /// # Errors
 /// The first invalid row, with its line number.
-pub fn read_sent_messages(path: &Path) -> Result<Vec<CountedMessage>, CommandError> {
+pub fn read_sent_messages(path: &Path, options: &Options) -> Result<Vec<CountedMessage>, CommandError> {
     let line_error = |line: u64, reason: &str| file_error(path, format!("line {line} {reason}"));
     let (mut messages, mut index_by_message, mut header) = (Vec::new(), HashMap::new(), None);
-    for item in read_table(path, &SCHEMA, &Options::default())? {
+    for item in read_table(path, &SCHEMA, options)? {
         let row = match item? {
             Item::Header(new_header) => {
                 header = Some(new_header);

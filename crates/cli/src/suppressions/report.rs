@@ -38,7 +38,7 @@ pub struct ImportReport {
     warnings: Vec<Warning>,
     /// The name of each column, with the field that it maps to, or `None` if it is ignored.
     columns: Vec<(String, Option<&'static str>)>,
-    /// Whether the file's encoding or quoting is damaged, so that addresses may have been missed.
+    /// Whether the file's quoting is damaged, so that addresses may have been missed.
     pub is_damaged: bool,
     /// Whether a row was skipped because its consent value is not understood.
     pub may_lack_opt_outs: bool,

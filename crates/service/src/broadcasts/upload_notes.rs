@@ -32,7 +32,7 @@ pub struct UploadNotes {
     /// Column names that resemble a built-in column, each with the name that may have been meant.
     pub suggestions: Vec<(String, String)>,
     pub warnings: Vec<AudienceWarning>,
-    /// The first sign of damaged encoding or quoting.
+    /// The first sign of damaged quoting.
     pub damage: Option<RowProblem>,
     /// The values of the file's consent columns.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -1,6 +1,5 @@
 //! Delimited text with a header, and bare lists of addresses.
 
-use super::charset::CharsetDecoder;
 use super::joined_rows::has_joined_rows;
 use super::scanner::{RecordScanner, unclosed_quote_error};
 use super::splitter::CellSplitter;
@@ -55,19 +54,14 @@ impl DelimitedParser {
         }
     }
 
-    pub fn push(
-        &mut self,
-        mut bytes: &[u8],
-        charset: &mut CharsetDecoder,
-        items: &mut Vec<Item>,
-    ) -> Result<(), TableError> {
+    pub fn push(&mut self, mut bytes: &[u8], items: &mut Vec<Item>) -> Result<(), TableError> {
         while self.scanner.scan(&mut bytes)? {
-            self.end_record(charset, items)?;
+            self.end_record(items)?;
         }
         Ok(())
     }
 
-    pub fn finish(&mut self, charset: &mut CharsetDecoder, items: &mut Vec<Item>) -> Result<(), TableError> {
+    pub fn finish(&mut self, items: &mut Vec<Item>) -> Result<(), TableError> {
         if self.scanner.is_inside_quotes() {
             let line = self.scanner.line;
             if self.scanner.quoted_line_break_count > 0 || !matches!(self.state, ParserState::AfterHeader(_)) {
@@ -80,7 +74,7 @@ impl DelimitedParser {
             )));
             return Ok(());
         }
-        self.end_record(charset, items)?;
+        self.end_record(items)?;
         self.lookahead.flush(items);
         match &self.state {
             ParserState::BeforeHeader => Err(match self.title_section.first_damaged_line {
@@ -92,11 +86,11 @@ impl DelimitedParser {
     }
 
     /// Handles the record that the scanner has just completed: as a title, the header or a row.
-    fn end_record(&mut self, charset: &mut CharsetDecoder, items: &mut Vec<Item>) -> Result<(), TableError> {
+    fn end_record(&mut self, items: &mut Vec<Item>) -> Result<(), TableError> {
         let (scanner, line) = (&self.scanner, self.scanner.line);
-        let text = scanner.record().and_then(|bytes| charset.decode(bytes, line, items));
+        let text = scanner.record().map(super::record_text);
         if self.lookahead.is_undecided()
-            && let Ok(text) = &text
+            && let Ok(text) = text
             && let Ok(Some(header)) = self.title_section.try_read_header(scanner, text)
             && let Some(separator) = header.separator
             && self.lookahead.try_replace(&header, items)
@@ -112,7 +106,7 @@ impl DelimitedParser {
             (ParserState::BeforeHeader, Err(problem)) => {
                 return Err(TableError::Header(format!("cannot be read: line {line} {}", problem.message)));
             }
-            (ParserState::BeforeHeader, Ok(text)) => match self.title_section.try_read_header(scanner, &text)? {
+            (ParserState::BeforeHeader, Ok(text)) => match self.title_section.try_read_header(scanner, text)? {
                 None => new_separators = Some(self.title_section.candidate_separators.clone()),
                 Some(header) => {
                     new_separators = Some(Vec::from_iter(header.separator));
@@ -120,20 +114,20 @@ impl DelimitedParser {
                     self.state = header.separator.map_or(ParserState::BareList, |separator| {
                         ParserState::AfterHeader(DataSection::new(&header, separator))
                     });
-                    let first_address = header.is_bare_list.then(|| parse_bare_list_line(line, &text)).flatten();
+                    let first_address = header.is_bare_list.then(|| parse_bare_list_line(line, text)).flatten();
                     self.lookahead.push(Item::Header(header), items);
                     items.extend(note.into_iter().chain(first_address));
                 }
             },
             (ParserState::AfterHeader(data_section), Ok(text)) => {
-                if let Some(item) = data_section.read_record(scanner, &text)? {
+                if let Some(item) = data_section.read_record(scanner, text)? {
                     self.lookahead.push(item, items);
                 }
             }
-            (ParserState::BareList, Ok(text)) => items.extend(parse_bare_list_line(line, &text)),
+            (ParserState::BareList, Ok(text)) => items.extend(parse_bare_list_line(line, text)),
             // An overlong multi-line record may contain other rows, because of an unclosed quote, so fail rather than
             // lose them silently.
-            (_, Err(problem)) if scanner.quoted_line_break_count > 0 && !problem.is_corruption => {
+            (_, Err(_)) if scanner.quoted_line_break_count > 0 => {
                 return Err(unclosed_quote_error(line));
             }
             (_, Err(problem)) => self.lookahead.push(Item::BadRow(problem), items),

@@ -1,6 +1,5 @@
 //! Splits JSON files into records without parsing them, so that an array of any length is read in constant memory.
 
-use super::charset::CharsetDecoder;
 use super::envelope::{MemberEvent, MemberScanner};
 use super::scanner::{RecordScanner, check_fatal_length, row_too_long_problem};
 use crate::columns::Schema;
@@ -30,11 +29,11 @@ impl JsonLayout {
     }
 }
 
-/// Decodes a record and appends it to `items` as JSON text or as a bad row. Blank records are skipped.
-fn add_record(record: Result<&[u8], LineProblem>, line: u64, charset: &mut CharsetDecoder, items: &mut Vec<Item>) {
-    match record.and_then(|bytes| charset.decode(bytes, line, items)) {
+/// Appends a record to `items` as JSON text or as a bad row. Blank records are skipped.
+fn add_record(record: Result<&[u8], LineProblem>, line: u64, items: &mut Vec<Item>) {
+    match record.map(super::record_text) {
         Ok(text) if text.trim().is_empty() => {}
-        Ok(text) => items.push(Item::Json { line, text: text.into_owned() }),
+        Ok(text) => items.push(Item::Json { line, text: text.to_owned() }),
         Err(problem) => items.push(Item::BadRow(problem)),
     }
 }
@@ -47,20 +46,15 @@ impl JsonLinesParser {
         Self(RecordScanner::new(&[], max_bytes))
     }
 
-    pub fn push(
-        &mut self,
-        mut bytes: &[u8],
-        charset: &mut CharsetDecoder,
-        items: &mut Vec<Item>,
-    ) -> Result<(), TableError> {
+    pub fn push(&mut self, mut bytes: &[u8], items: &mut Vec<Item>) -> Result<(), TableError> {
         while self.0.scan(&mut bytes)? {
-            self.end_line(charset, items);
+            self.end_line(items);
         }
         Ok(())
     }
 
-    pub fn end_line(&mut self, charset: &mut CharsetDecoder, items: &mut Vec<Item>) {
-        add_record(self.0.record(), self.0.line, charset, items);
+    pub fn end_line(&mut self, items: &mut Vec<Item>) {
+        add_record(self.0.record(), self.0.line, items);
         self.0.start_next_record();
     }
 }
@@ -112,12 +106,7 @@ impl JsonValuesParser {
         }
     }
 
-    pub fn push(
-        &mut self,
-        bytes: &[u8],
-        charset: &mut CharsetDecoder,
-        items: &mut Vec<Item>,
-    ) -> Result<(), TableError> {
+    pub fn push(&mut self, bytes: &[u8], items: &mut Vec<Item>) -> Result<(), TableError> {
         for &byte in bytes {
             if self.advance(byte)? {
                 let (line, max_bytes) = (self.record_line, self.max_record_bytes);
@@ -129,7 +118,7 @@ impl JsonValuesParser {
                 if std::mem::take(&mut self.is_envelope_trailer) {
                     self.state = ScanState::AfterArray;
                 } else {
-                    add_record(record, line, charset, items);
+                    add_record(record, line, items);
                     self.state = ScanState::BetweenRecords;
                 }
                 self.record.clear();

@@ -1,6 +1,5 @@
-//! Tables in text files: detects the encoding and the syntax, and passes the text to that syntax's parser.
+//! Tables in text files: decodes the text, detects its syntax, and passes it to that syntax's parser.
 
-mod charset;
 mod delimited;
 mod envelope;
 mod joined_rows;
@@ -8,12 +7,12 @@ mod json;
 mod scanner;
 mod splitter;
 
-use encoding_rs::{CoderResult, Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use belfry_core::text::starts_with_nul;
+use encoding_rs::{Decoder, DecoderResult, UTF_8};
 
 use crate::columns::Schema;
 use crate::item::{Item, TableError};
 use crate::options::Options;
-use charset::CharsetDecoder;
 use delimited::DelimitedParser;
 use json::{JsonLayout, JsonLinesParser, JsonValuesParser};
 
@@ -21,9 +20,12 @@ use json::{JsonLayout, JsonLinesParser, JsonValuesParser};
 const TRANSCODE_BUFFER_BYTES: usize = 4096;
 
 pub(crate) struct TextReader {
-    /// Converts the file to UTF-8, if it is known to have another encoding.
-    transcoder: Option<Decoder>,
-    charset: CharsetDecoder,
+    /// Decodes as the byte order mark says, or else the `encoding` option, or else as UTF-8. Nothing is guessed: most
+    /// encodings can decode any bytes, and a wrong guess sends `Dvořák` as `Dvoøák`.
+    decoder: Decoder,
+    /// The 1-based line that the decoder has reached.
+    line: u64,
+    is_after_carriage_return: bool,
     parser: Parser,
 }
 
@@ -44,17 +46,13 @@ struct UndecidedObject {
 }
 
 impl TextReader {
-    /// Creates the reader for a file that starts with `head`. Also returns the length of the byte order mark, which the
-    /// caller must skip before calling [`Self::push`].
-    pub fn new(head: &[u8], schema: &'static Schema, options: &Options) -> (Self, usize) {
-        let (encoding, bom_length) = match (Encoding::for_bom(head), head) {
-            (Some((encoding, length)), _) => (Some(encoding), length),
-            (None, _) if options.encoding.is_some() => (options.encoding, 0),
-            (None, [1..=0xff, 0, 1..=0xff, 0, ..]) => (Some(UTF_16LE), 0),
-            (None, [0, 1..=0xff, 0, 1..=0xff, ..]) => (Some(UTF_16BE), 0),
-            (None, _) => (None, 0),
-        };
-        let (head, _) = encoding.unwrap_or(UTF_8).decode_without_bom_handling(&head[bom_length..]);
+    /// Creates the reader for a file that starts with `head`, which the caller must also pass to [`Self::push`].
+    pub fn new(head: &[u8], schema: &'static Schema, options: &Options) -> Result<Self, TableError> {
+        let encoding = options.encoding.unwrap_or(UTF_8);
+        let (head, used_encoding, _) = encoding.decode(head);
+        if starts_with_nul(&head) {
+            return Err(TableError::Encoding { line: 1, encoding: used_encoding.name().to_owned() });
+        }
         let parser = match JsonLayout::detect(&head) {
             Some(record_layout) if record_layout != JsonLayout::Array && !schema.json_envelopes.is_empty() => {
                 let options = options.clone();
@@ -69,28 +67,42 @@ impl TextReader {
             None if options.is_json => Parser::for_json(JsonLayout::Lines, schema),
             None => Parser::Delimited(Box::new(DelimitedParser::new(schema, options))),
         };
-        let transcoder = encoding
-            .filter(|detected_encoding| *detected_encoding != UTF_8)
-            .map(Encoding::new_decoder_without_bom_handling);
-        (Self { transcoder, charset: CharsetDecoder::new(encoding), parser }, bom_length)
+        Ok(Self { decoder: encoding.new_decoder(), line: 1, is_after_carriage_return: false, parser })
     }
 
     pub fn push(&mut self, mut bytes: &[u8], is_last: bool, items: &mut Vec<Item>) -> Result<(), TableError> {
-        if let Some(transcoder) = &mut self.transcoder {
-            let mut buffer = [0; TRANSCODE_BUFFER_BYTES];
-            loop {
-                let (result, bytes_read, bytes_written, _) = transcoder.decode_to_utf8(bytes, &mut buffer, is_last);
-                self.parser.push(&buffer[..bytes_written], &mut self.charset, items)?;
-                bytes = &bytes[bytes_read..];
-                if result == CoderResult::InputEmpty {
-                    break;
+        let mut buffer = [0; TRANSCODE_BUFFER_BYTES];
+        loop {
+            let (result, bytes_read, bytes_written) =
+                self.decoder.decode_to_utf8_without_replacement(bytes, &mut buffer, is_last);
+            self.count_lines(&buffer[..bytes_written]);
+            self.parser.push(&buffer[..bytes_written], items)?;
+            match result {
+                DecoderResult::OutputFull => bytes = &bytes[bytes_read..],
+                DecoderResult::InputEmpty if is_last => return self.parser.finish(items),
+                DecoderResult::InputEmpty => return Ok(()),
+                DecoderResult::Malformed(..) => {
+                    let encoding = self.decoder.encoding().name().to_owned();
+                    return Err(TableError::Encoding { line: self.line, encoding });
                 }
             }
-        } else {
-            self.parser.push(bytes, &mut self.charset, items)?;
         }
-        if is_last { self.parser.finish(&mut self.charset, items) } else { Ok(()) }
     }
+
+    /// Counts LF, CRLF and CR as one line break each.
+    fn count_lines(&mut self, text: &[u8]) {
+        for &byte in text {
+            self.line += u64::from(byte == b'\r' || byte == b'\n' && !self.is_after_carriage_return);
+            self.is_after_carriage_return = byte == b'\r';
+        }
+    }
+}
+
+/// Returns a record's text. Concatenated files have a byte order mark at the start of each part, and DOS programs end a
+/// file with Ctrl-Z.
+fn record_text(record: &[u8]) -> &str {
+    let text = str::from_utf8(record).expect("records are cut from decoded text at ASCII characters");
+    text.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}')
 }
 
 impl Parser {
@@ -102,39 +114,39 @@ impl Parser {
     }
 
     /// Replaces [`Self::JsonObject`] with the parser for the file's layout, and passes it the buffered text.
-    fn choose_json_layout(&mut self, charset: &mut CharsetDecoder, items: &mut Vec<Item>) -> Result<(), TableError> {
+    fn choose_json_layout(&mut self, items: &mut Vec<Item>) -> Result<(), TableError> {
         let Self::JsonObject(object) = self else { return Ok(()) };
         let text = std::mem::take(&mut object.buffered_text);
         let head = &text[..text.len().min(object.schema.max_row_bytes)];
         let is_envelope = envelope::is_envelope(head, object.schema, &object.options)?;
         *self = Self::for_json(if is_envelope { JsonLayout::Envelope } else { object.record_layout }, object.schema);
-        self.push(&text, charset, items)
+        self.push(&text, items)
     }
 
-    fn push(&mut self, bytes: &[u8], charset: &mut CharsetDecoder, items: &mut Vec<Item>) -> Result<(), TableError> {
+    fn push(&mut self, bytes: &[u8], items: &mut Vec<Item>) -> Result<(), TableError> {
         match self {
-            Self::Delimited(parser) => parser.push(bytes, charset, items),
-            Self::JsonLines(parser) => parser.push(bytes, charset, items),
-            Self::JsonValues(parser) => parser.push(bytes, charset, items),
+            Self::Delimited(parser) => parser.push(bytes, items),
+            Self::JsonLines(parser) => parser.push(bytes, items),
+            Self::JsonValues(parser) => parser.push(bytes, items),
             Self::JsonObject(object) => {
                 object.buffered_text.extend_from_slice(bytes);
                 let holds_any_record = object.buffered_text.len() >= object.schema.max_row_bytes;
-                if holds_any_record { self.choose_json_layout(charset, items) } else { Ok(()) }
+                if holds_any_record { self.choose_json_layout(items) } else { Ok(()) }
             }
         }
     }
 
-    fn finish(&mut self, charset: &mut CharsetDecoder, items: &mut Vec<Item>) -> Result<(), TableError> {
+    fn finish(&mut self, items: &mut Vec<Item>) -> Result<(), TableError> {
         match self {
-            Self::Delimited(parser) => parser.finish(charset, items),
+            Self::Delimited(parser) => parser.finish(items),
             Self::JsonLines(parser) => {
-                parser.end_line(charset, items);
+                parser.end_line(items);
                 Ok(())
             }
             Self::JsonValues(parser) => parser.finish(),
             Self::JsonObject(_) => {
-                self.choose_json_layout(charset, items)?;
-                self.finish(charset, items)
+                self.choose_json_layout(items)?;
+                self.finish(items)
             }
         }
     }

@@ -50,10 +50,11 @@ proptest! {
     #[test]
     fn chunk_boundaries_do_not_affect_the_result(
         start in select(vec!["", "id,a\n", "[{\"a\":", "{\"a\":", "mia@example.org\n"]),
-        rest in vec(select(b"a,;\" \r\n[]{}\\\xc3\xa5\0".to_vec()), 0..700),
+        rest in "[a,;\" \r\n\\[\\]{}\\\\å\0]{0,700}",
+        end in select(vec![&b""[..], b"\xc3", b"\xa5\n"]),
         chunk_size in 1_usize..600,
     ) {
-        let (file, options) = ([start.as_bytes(), rest.as_slice()].concat(), Options::default());
+        let (file, options) = ([start.as_bytes(), rest.as_bytes(), end].concat(), Options::default());
         prop_assert_eq!(read_in_chunks(&file, &options, chunk_size), read_in_chunks(&file, &options, usize::MAX));
     }
 

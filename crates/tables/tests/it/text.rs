@@ -71,44 +71,57 @@ fn a_line_far_past_the_limit_rejects_the_file_immediately() {
 }
 
 #[test]
-fn utf16_is_read_with_and_without_a_byte_order_mark() {
+fn utf16_needs_a_byte_order_mark_or_the_option() {
     let text = "id\tname\r\n1\tÅsa 🔔\r\n";
-    for text in [text.to_owned(), format!("\u{feff}{text}")] {
-        for file in [to_utf16_bytes(&text, u16::to_le_bytes), to_utf16_bytes(&text, u16::to_be_bytes)] {
-            assert_eq!(read_and_describe(file), ["id|name", "1|Åsa 🔔"]);
-        }
+    for (label, to_bytes) in [("utf-16le", u16::to_le_bytes as fn(u16) -> [u8; 2]), ("utf-16be", u16::to_be_bytes)] {
+        let marked_file = to_utf16_bytes(&format!("\u{feff}{text}"), to_bytes);
+        assert_eq!(read_and_describe(&marked_file), ["id|name", "1|Åsa 🔔"]);
+        assert_eq!(read_as(&marked_file, "windows-1252"), ["id|name", "1|Åsa 🔔"], "the mark wins");
+        assert_eq!(read_as(&to_utf16_bytes(text, to_bytes), label), ["id|name", "1|Åsa 🔔"]);
+        assert!(read_error_message(to_utf16_bytes("id\n1", to_bytes)).starts_with("line 1 is not UTF-8;"));
     }
     let truncated_file = [to_utf16_bytes("\u{feff}id,name\n1,x", u16::to_le_bytes), vec![b'y']].concat();
-    assert_eq!(read_and_describe(truncated_file)[1], "damage 2: is not valid UTF-16LE; save the file as UTF-8");
+    assert!(read_error_message(truncated_file).starts_with("line 2 is not UTF-16LE;"));
+}
+
+fn read_as(file: &[u8], encoding: &str) -> Vec<String> {
+    describe_items(&read_with_options(file, &options(&[("encoding", encoding)])).unwrap())
 }
 
 #[test]
-fn windows_1252_is_decoded_and_reported_in_a_note() {
-    let item_lines =
-        read_and_describe(b"id;street\r\n1;x\r\n2;\"Gro\xdfe Stra\xdfe 1\nM\xfcnchen\"\r\n3;\x805 \x96 O\x92Neil\r\n");
-    assert!(item_lines[2].starts_with("line 3: is not UTF-8, so the file was read as Windows-1252"), "{item_lines:?}");
-    assert_eq!([&item_lines[1], &item_lines[3], &item_lines[4]], ["1|x", "2|Große Straße 1\nMünchen", "3|€5 – O’Neil"]);
+fn another_encoding_is_rejected_unless_the_option_names_it() {
+    for (encoding, bytes, name) in [
+        ("windows-1250", &b"Dvo\xf8\xe1k"[..], "Dvořák"),
+        ("windows-1254", b"Ay\xfee", "Ayşe"),
+        ("windows-1252", b"\x805 \x96 O\x92Neil", "€5 – O’Neil"),
+        ("cp1251", b"\xc8\xf0\xe8\xed\xe0", "Ирина"),
+        ("macintosh", b"J\x9frgen", "Jürgen"),
+        // The second byte of 表 is a backslash, and that of ポ is a pipe.
+        ("shift_jis", b"\x95\x5c\x83\x7c", "表ポ"),
+    ] {
+        let file = [b"id|name\n1|", bytes, b"\n"].concat();
+        assert_eq!(
+            read_error_message(&file),
+            "line 2 is not UTF-8; save the file from Excel as \"CSV UTF-8\", or name its encoding with the encoding \
+             option, such as windows-1250"
+        );
+        assert_eq!(read_as(&file, encoding), ["id|name".to_owned(), format!("1|{name}")]);
+    }
 }
 
 #[test]
-fn other_and_mixed_encodings_are_corruption_unless_the_encoding_is_specified() {
-    let cyrillic_file = b"id,name\n1,\xc8\xf0\xe8\xed\xe0\n";
-    assert!(read_and_describe(cyrillic_file)[1].starts_with("damage 2: is neither UTF-8 nor Windows-1252"));
-    assert!(read_and_describe(b"id,name\n1,J\x9frgen\n")[1].starts_with("damage 2: is neither"), "Mac OS Roman");
-    assert_eq!(
-        describe_items(&read_with_options(cyrillic_file, &options(&[("encoding", "cp1251")])).unwrap())[1],
-        "1|Ирина"
-    );
-    assert!(
-        read_and_describe(b"id,name\n1,\xc3\x85sa\n2,\xc5sa\n")[2]
-            .starts_with("damage 3: is not UTF-8, unlike the rest")
-    );
-    let mixed_encoding_lines = read_and_describe(b"id,name\n1,\xc5sa\n2,\xc3\x85sa\n");
-    assert!(
-        mixed_encoding_lines[3].starts_with("damage 2: is not UTF-8, though later lines are")
-            && mixed_encoding_lines[4] == "2|Åsa",
-        "{mixed_encoding_lines:?}"
-    );
+fn an_invalid_byte_anywhere_rejects_the_file_with_its_line() {
+    for (file, line) in [
+        (b"n\xe4me,id\n".to_vec(), 1),
+        (b"id,name\r\n1,\"\xc3\x85sa\r\n\xc5sa\"\r\n".to_vec(), 3),
+        (b"id,name\r1,a\r\r2,\xc3".to_vec(), 4),
+        (b"{\"id\":1}\n{\"id\":\"\xc5\"}\n".to_vec(), 2),
+        (b"[\n{\"id\":\"\xc5\"}]".to_vec(), 2),
+        ([b"id,name\n", "1,Åsa\n".repeat(2_000).as_bytes(), b"2,\xc5sa"].concat(), 2_002),
+    ] {
+        let message = read_error_message(&file);
+        assert!(message.starts_with(&format!("line {line} is not UTF-8;")), "{}: {message}", file.escape_ascii());
+    }
 }
 
 #[test]

@@ -101,8 +101,6 @@ fn note_is_flattened_and_truncated_and_never_parsed_as_rows() {
     assert_eq!(parse(file), [mia_request(&json!({"note": "passed on by chef@example.org, who wants no more mail"}))]);
     let long_note_results = parse(&format!("address,note\nmia@example.org,{}\n", "ö".repeat(300)));
     assert_eq!(long_note_results, [mia_request(&json!({"note": "ö".repeat(254) + "…"}))]);
-    let windows_1252_results = parse_with(&Options::default(), b"address,note\r\nmia@example.org,K\xf6ln\r\n");
-    assert_eq!(windows_1252_results, [mia_request(&json!({"note": "Köln"}))]);
 }
 
 #[test]

@@ -63,7 +63,7 @@ pub struct AudienceReport {
     /// The names of the columns that are template data.
     pub data_columns: Vec<String>,
     pub warnings: Vec<AudienceWarning>,
-    /// The first sign of damaged encoding or quoting.
+    /// The first sign of damaged quoting.
     pub damage: Option<RowProblem>,
     pub consent: Vec<ConsentValue>,
 }
@@ -225,6 +225,9 @@ pub fn to_field_problems(error: TableError) -> Vec<FieldProblem> {
             FieldProblem::new("/header", detail).with_kind(ProblemKind::HeaderNotFound)
         }
         TableError::File(detail) => FieldProblem::new("/rows", detail),
+        TableError::Encoding { .. } => {
+            FieldProblem::new("/query/encoding", error.to_string()).with_kind(ProblemKind::InvalidEncoding)
+        }
     }]
 }
 
