@@ -2,7 +2,7 @@
 //!
 //! lettre provides the commands and the authentication responses. Its `AsyncSmtpConnection` is not used because it
 //! writes the final dot in the same call as the message (so the worker's lease could not be checked right before it),
-//! retains plain-text input across STARTTLS, and does not expose what it has buffered.
+//! and does not expose what it has buffered.
 
 mod handshake;
 

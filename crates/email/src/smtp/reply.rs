@@ -1,7 +1,8 @@
 //! Parses SMTP replies into code, enhanced status code and text.
 //!
 //! lettre's parser is not used: it rejects second digits above 5 (`571`, `471`) and non-UTF-8 text, and leaves enhanced
-//! codes inside the text.
+//! codes inside the text. Nor is smtp-proto's: it has one byte for each part of an enhanced code, so Microsoft's
+//! `5.7.606` becomes `5.7.255`, and it takes the code of a reply from the first line without comparing the others.
 
 use std::fmt;
 

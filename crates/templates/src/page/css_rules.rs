@@ -1,5 +1,6 @@
 //! Splits a style sheet into rules, each with its source range. Parses just enough to decide which rules can be inlined
-//! statically into an element's `style`.
+//! statically into an element's `style`. With the tokenizer of `cssparser` this is barely shorter, and style sheets with
+//! a bracket in an unquoted `url(…)` are split differently.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
