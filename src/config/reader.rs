@@ -248,6 +248,7 @@ fn describe_deserialize_error(key: &str, kind: &Kind) -> String {
         Kind::DuplicateField(name) => format!("duplicate key \"{name}\""),
         Kind::ISizeOutOfRange(_) | Kind::USizeOutOfRange(_) => "the number is out of range".into(),
         Kind::Unsupported(found) | Kind::UnsupportedKey(found, _) => format!("cannot be {}", describe_type(found)),
+        _ => kind.to_string(),
     }
 }
 

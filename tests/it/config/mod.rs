@@ -87,7 +87,7 @@ fn defaults_alone_are_valid() {
 /// Returns the field names that serde accepts for `T`.
 fn serde_keys<T: DeserializeOwned>() -> BTreeSet<String> {
     let unknown_field = FigmentValue::from(Dict::from([("\u{1}".to_owned(), FigmentValue::from(0))]));
-    match unknown_field.deserialize::<T>().map(|_| ()).unwrap_err().kind {
+    match &unknown_field.deserialize::<T>().map(|_| ()).unwrap_err().kind {
         Kind::UnknownField(_, field_names) => field_names.iter().map(|name| (*name).to_owned()).collect(),
         kind => panic!("{kind:?}"),
     }
