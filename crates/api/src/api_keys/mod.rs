@@ -117,7 +117,6 @@ pub struct KeyView {
     pub can: Vec<KeyPermission>,
     /// Whether the key can manage the keys of every tenant. True for the first key and for the operator key from the
     /// environment.
-    #[serde(default)]
     pub operator: bool,
     #[schema(format = DateTime)]
     pub created_at: String,
