@@ -1,4 +1,4 @@
-//! Reads and writes a release's fixture: its recorded stores, expected responses and lists of public names.
+//! Reads and writes a release's fixture: its recorded stores, expected responses and the names of stored fields.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -21,7 +21,7 @@ pub type Names = BTreeSet<String>;
 
 pub struct Fixture {
     pub directory: PathBuf,
-    /// Whether its stores are opened with `store.keep_rollback`, and their first start is killed.
+    /// Whether the first start on its stores is killed.
     is_interrupted: bool,
 }
 
@@ -39,7 +39,7 @@ impl Fixture {
     }
 
     pub fn last_release() -> Self {
-        Self::for_version("0.7.0")
+        Self::for_version("0.8.0")
     }
 
     pub fn fixtures() -> Vec<Self> {
@@ -67,7 +67,6 @@ impl Fixture {
     /// A stopped installation with a copy of the recorded store.
     pub fn open(&self, store: Store) -> Installation {
         let mut installation = Installation::new(store, &self.inputs());
-        installation.keep_rollback = self.is_interrupted;
         installation.kills_first_start = self.is_interrupted;
         let mut decoder = GzDecoder::new(File::open(self.path(store, "store.gz")).unwrap());
         io::copy(&mut decoder, &mut File::create(installation.store_file()).unwrap()).unwrap();
@@ -104,30 +103,12 @@ impl Fixture {
         fs::write(self.path(store, &format!("{name}.json")), format!("{{\n{}\n}}\n", lines.join(",\n"))).unwrap();
     }
 
+    pub fn read_names(&self, file: &str) -> Names {
+        fs::read_to_string(self.directory.join(file)).unwrap().lines().map(str::to_owned).collect()
+    }
+
     pub fn write_names(&self, file: &str, names: &Names) {
         assert!(!names.is_empty(), "found nothing for {file}");
         fs::write(self.directory.join(file), names.iter().map(|name| format!("{name}\n")).collect::<String>()).unwrap();
     }
-}
-
-/// Returns the union of the entries in the snapshot `file` of every release that has one.
-pub fn recorded_names(file: &str) -> Names {
-    names_in(&Fixture::fixtures(), file)
-}
-
-pub fn names_in(fixtures: &[Fixture], file: &str) -> Names {
-    let mut names = Names::new();
-    for path in fixtures.iter().map(|fixture| fixture.directory.join(file)).filter(|path| path.exists()) {
-        names.extend(fs::read_to_string(path).unwrap().lines().map(str::to_owned));
-    }
-    assert!(!names.is_empty(), "no release has {file}");
-    names
-}
-
-/// Fails if an entry of the snapshot `file` is missing from `current_names`.
-#[track_caller]
-pub fn assert_none_removed(file: &str, current_names: &Names) {
-    let snapshot_names = recorded_names(file);
-    let missing_names: Vec<&String> = snapshot_names.difference(current_names).collect();
-    assert!(missing_names.is_empty(), "entries of {file} have disappeared: {missing_names:#?}");
 }

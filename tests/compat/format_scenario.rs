@@ -19,7 +19,8 @@ pub struct FormatScenario<Services> {
     pub resource_paths: &'static str,
     /// Completes the configuration, and returns the services that it names.
     pub configure: fn(&mut Installation) -> Services,
-    /// Fills an empty store, stops the server and returns the manifest, which holds the paths of the created resources.
+    /// Fills an empty store, stops the server and returns the manifest, which holds the paths of the created resources,
+    /// and any secrets that a replay needs.
     pub fill: fn(&mut Installation, &Services) -> Value,
 }
 
@@ -71,7 +72,9 @@ impl<Services> FormatScenario<Services> {
         let paths = self.resource_paths.split(' ');
         let mut results: Value = paths.map(|path| (path, api.get(&format!("/v1/{path}")))).collect();
         for (name, path) in manifest.as_object().unwrap() {
-            results[name] = api.get(expect_str(path));
+            if expect_str(path).starts_with('/') {
+                results[name] = api.get(expect_str(path));
+            }
         }
         results
     }

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use belfry_core::migrations::Migration;
+use belfry_core::ports::markers::Marker;
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::wait::wait_elapsed;
 use jiff::Timestamp;
@@ -14,8 +16,10 @@ use serde_json::Value;
 
 use crate::api::{Api, BOOTSTRAP_KEY};
 use crate::mock_provider::MockProvider;
-use crate::program::{belfry_command, copy_directory, isolated_command};
+use crate::program::{belfry_command, copy_directory};
 use crate::wait::wait_for;
+
+const REDIS_MARKERS: &str = "belfry:{i}:markers";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Store {
@@ -48,10 +52,6 @@ pub struct Installation {
     /// Whether webhooks may go to loopback. False for recorded stores: their endpoints name a port that may now belong
     /// to something else.
     pub allow_loopback_receivers: bool,
-    /// A build to run instead of the one under test.
-    pub program: Option<String>,
-    /// Sets `store.keep_rollback`, unless `program` is set.
-    pub keep_rollback: bool,
     pub kills_first_start: bool,
     pub has_records_in_postgres: bool,
     /// Selects a second installation on the same Redis.
@@ -86,6 +86,8 @@ impl Installation {
     pub fn new(store: Store, inputs: &Path) -> Self {
         let directory = tempfile::tempdir().unwrap();
         copy_directory(inputs, directory.path());
+        let config_file = directory.path().join("belfry.toml");
+        fs::write(&config_file, with_current_keys(fs::read_to_string(&config_file).unwrap())).unwrap();
         fs::create_dir(directory.path().join("store")).unwrap();
         let vapid_output = belfry_command(directory.path()).args(["vapid", "generate"]).output().unwrap();
         assert!(vapid_output.status.success(), "{vapid_output:?}");
@@ -100,8 +102,6 @@ impl Installation {
             directory,
             provider,
             allow_loopback_receivers: false,
-            program: None,
-            keep_rollback: false,
             kills_first_start: false,
             has_records_in_postgres: false,
             other_shard_count: None,
@@ -152,15 +152,8 @@ impl Installation {
 
     /// Builds a command with the clock of the last start and, unless it names a file, the current configuration.
     pub fn command(&self, arguments: &str) -> Command {
-        let directory = self.directory.path();
-        let mut command = self
-            .program
-            .as_ref()
-            .map_or_else(|| belfry_command(directory), |program| isolated_command(program, directory));
+        let mut command = belfry_command(self.directory.path());
         command.args(arguments.split_whitespace());
-        if self.keep_rollback && self.program.is_none() {
-            command.env("BELFRY__STORE__KEEP_ROLLBACK", "true");
-        }
         command.env("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY);
         if !arguments.contains(".toml") {
             command.args(["--config", "belfry.toml"]);
@@ -199,6 +192,12 @@ impl Installation {
             self.redis_port = self.start_redis(self.clock_offset_secs);
         }
         self.start_server(flags)
+    }
+
+    /// Raises a recorded store's format, which only a server does.
+    pub fn upgrade(&mut self, time: &str) {
+        self.start(time);
+        self.stop();
     }
 
     /// Restarts the server, while Redis and the clock keep running.
@@ -273,6 +272,35 @@ impl Installation {
         panic!("Redis does not start: {}", read_log());
     }
 
+    /// Returns the names of the store's markers.
+    pub fn markers(&self) -> Vec<String> {
+        if self.store == Store::Sqlite {
+            let markers = belfry_store_sqlite::read_markers(&self.store_file()).unwrap();
+            return markers.keys().map(|marker| marker.name().to_owned()).collect();
+        }
+        let mut redis = redis::Client::open(self.redis_url()).unwrap();
+        redis::cmd("HKEYS").arg(REDIS_MARKERS).query(&mut redis).unwrap()
+    }
+
+    pub fn remove_marker(&self, marker: Marker) {
+        let removed_count: usize = if self.store == Store::Sqlite {
+            let database = rusqlite::Connection::open(self.store_file()).unwrap();
+            database.execute("DELETE FROM meta WHERE key = 'marker:' || ?1", [marker.name()]).unwrap()
+        } else {
+            let mut redis = redis::Client::open(self.redis_url()).unwrap();
+            redis::cmd("HDEL").arg(REDIS_MARKERS).arg(marker.name()).query(&mut redis).unwrap()
+        };
+        assert_eq!(removed_count, 1, "{marker:?}");
+    }
+
+    pub fn wait_for_migrations(&self) {
+        wait_for("the migrations", || {
+            let markers = self.markers();
+            let is_done = Migration::ALL.iter().all(|migration| markers.iter().any(|name| name == migration.name()));
+            if is_done { Ok(()) } else { Err(markers.join(" ")) }
+        });
+    }
+
     pub fn kill_server(&mut self) {
         self.server = None;
     }
@@ -297,6 +325,21 @@ impl Drop for Installation {
             eprintln!("end of the server's log:\n{}", lines[lines.len().saturating_sub(10)..].join("\n"));
         }
     }
+}
+
+/// Renames the keys of an earlier release's configuration, as the upgrade steps say.
+fn with_current_keys(config: String) -> String {
+    let renames = [
+        ("\npoll =", "\npoll_interval ="),
+        ("\npurge =", "\npurge_interval ="),
+        ("[remember]", "[retention]"),
+        ("order = \"send_then_record\"", "guarantee = \"at_least_once\""),
+        ("order = \"record_then_send\"", "guarantee = \"at_most_once\""),
+        ("\nkeep_content =", "\ncontent_retention ="),
+        ("\ngather =", "\ndigest_window ="),
+        (", then = \"", ", on_limit = \""),
+    ];
+    renames.iter().fold(config, |config, (old, new)| config.replace(old, new))
 }
 
 #[expect(clippy::disallowed_methods, reason = "libfaketime takes an offset from the real time")]

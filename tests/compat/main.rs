@@ -1,17 +1,15 @@
-//! Compatibility with earlier releases: their stores still work, and their public names still exist.
+//! Compatibility with earlier releases: their stores still work, and no public name goes unnoticed.
 //!
 //! Each folder in `fixtures/` was written by `scripts/release/record-compat` with the release it is named after. Do not
 //! edit or re-record one to make a test pass. The tests use only the built program (or `BELFRY_TEST_PROGRAM`), and need
-//! `redis-server`, Postgres, libfaketime and `BELFRY_TEST_NODE_MODULES`.
+//! `redis-server`, Postgres and libfaketime.
 
 mod api;
-mod commands;
-mod config_keys;
-mod exports;
 mod fixture;
 mod format_0_4;
 mod format_0_5;
 mod format_0_7;
+mod format_0_8;
 mod format_scenario;
 mod history;
 mod installation;
@@ -26,7 +24,6 @@ mod scenario;
 mod source_literals;
 mod stored_names;
 mod stores;
-mod telemetry;
 mod version;
 mod wait;
 mod workspace;
@@ -36,12 +33,10 @@ use installation::{Installation, Store};
 
 /// The checks share one run of the scenario, which is the costly part.
 #[test]
-fn the_scenario_emits_and_stores_the_released_names() {
+fn the_scenario_stores_the_released_names() {
     let mut installation = Installation::new(Store::Sqlite, &program::repository_root().join("tests/compat/inputs"));
-    let (api, _) = scenario::run(&mut installation);
-    telemetry::wait_for_recorded_metrics(&api);
+    scenario::run(&mut installation);
     installation.stop();
-    fixture::assert_none_removed(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
-    stored_names::assert_same_as_released(&[Fixture::last_release()], &installation.store_file());
+    stored_names::assert_none_removed(&Fixture::last_release(), &installation.store_file());
     procedures::assert_rotation_misses_nothing(&installation);
 }

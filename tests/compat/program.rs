@@ -11,10 +11,6 @@ pub fn env_var(name: &str) -> Option<String> {
 /// Builds a command that runs the `belfry` binary in `directory`, without inheriting any environment variables.
 pub fn belfry_command(directory: &Path) -> Command {
     let program = env_var("BELFRY_TEST_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_belfry").to_owned());
-    isolated_command(&program, directory)
-}
-
-pub fn isolated_command(program: &str, directory: &Path) -> Command {
     let mut command = Command::new(std::path::absolute(program).unwrap());
     command.env_clear().env("AWS_EC2_METADATA_DISABLED", "true").current_dir(directory);
     command
@@ -22,11 +18,6 @@ pub fn isolated_command(program: &str, directory: &Path) -> Command {
 
 pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
-/// The checkout whose sources are read for names: this one, unless another is being recorded.
-pub fn source_root() -> PathBuf {
-    env_var("BELFRY_RECORD_SOURCES").map_or_else(|| repository_root().to_owned(), PathBuf::from)
 }
 
 /// All files below `directory`, recursively.

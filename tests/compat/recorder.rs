@@ -5,28 +5,12 @@ use crate::installation::{Installation, Store};
 use crate::json::stable_part;
 use crate::program::{copy_directory, env_var, repository_root};
 use crate::replay::{READ, REPEAT, RESUME, SEND};
-use crate::{
-    commands, config_keys, exports, format_0_4, format_0_5, format_0_7, history, scenario, source_literals,
-    stored_names, telemetry, workspace,
-};
+use crate::{format_0_4, format_0_5, format_0_7, format_0_8, history, scenario, stored_names, workspace};
 
 fn new_fixture() -> Fixture {
     let fixture = Fixture::for_version(&env_var("BELFRY_RECORD_VERSION").expect("run scripts/release/record-compat"));
     std::fs::create_dir_all(&fixture.directory).unwrap();
     fixture
-}
-
-#[test]
-#[ignore = "writes a fixture; run by scripts/release/record-compat"]
-fn record_names() {
-    let fixture = new_fixture();
-    assert!(!fixture.directory.join(commands::SNAPSHOT).exists(), "this version is already recorded");
-    fixture.write_names(commands::SNAPSHOT, &commands::discover_names());
-    fixture.write_names(config_keys::SNAPSHOT, &config_keys::discover_keys());
-    fixture.write_names(source_literals::LOG_EVENTS, &source_literals::log_events());
-    fixture.write_names(source_literals::METRICS, &source_literals::metric_names_and_labels());
-    fixture.write_names(exports::RUST, &exports::rust_names());
-    fixture.write_names(exports::TYPESCRIPT, &exports::typescript_names());
 }
 
 #[test]
@@ -44,6 +28,7 @@ fn record_stores() {
     format_0_4::record(&fixture);
     format_0_5::SCENARIO.record(&fixture);
     format_0_7::SCENARIO.record(&fixture);
+    format_0_8::SCENARIO.record(&fixture);
 }
 
 fn record_store(fixture: &Fixture, store: Store) {
@@ -52,13 +37,10 @@ fn record_store(fixture: &Fixture, store: Store) {
     let retry_notification = api.get(&scenario::notification_path(&manifest, "retry"));
     let retry_at = retry_notification["deliveries"][0]["due_at"].as_str().unwrap();
     assert!(retry_at > "2026-01-15T12:30", "the random retry delay is too short for the replays; record again");
-    let metrics = telemetry::collect_metric_names(&api);
     installation.stop();
     fixture.write_store(&installation);
     fixture.write_json(store, "manifest", &manifest);
     if store == Store::Sqlite {
-        fixture.write_names(telemetry::METRICS, &metrics);
-        fixture.write_names(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
         fixture.write_names(stored_names::SNAPSHOT, &stored_names::read_stored_names(&installation.store_file()));
     }
     for replay in [READ, REPEAT, RESUME, SEND] {

@@ -1,20 +1,16 @@
-//! All log event names, metric names and label names, found as string literals in the sources.
-//!
-//! This check is weaker than the `telemetry` module's, but also covers names that only a failure or a broker emits.
+//! Every log event name, metric name and label name, found as string literals in the sources. `public-names.txt` lists
+//! them, so that a removal is deliberate: it belongs in the changelog.
 
 use std::fs;
 
-use crate::fixture::{Names, recorded_names};
-use crate::program::{files_below, source_root};
-
-pub const LOG_EVENTS: &str = "log-events.txt";
-pub const METRICS: &str = "metric-literals.txt";
+use crate::fixture::Names;
+use crate::program::{env_var, files_below, repository_root};
 
 /// The text of each Rust file of the product, without tests and comments.
 fn read_product_sources() -> Vec<String> {
-    let files = ["src", "crates"].into_iter().flat_map(|directory| files_below(&source_root().join(directory)));
+    let files = ["src", "crates"].into_iter().flat_map(|directory| files_below(&repository_root().join(directory)));
     let product_files = files.filter(|file| {
-        let path = file.strip_prefix(source_root()).unwrap().to_string_lossy();
+        let path = file.strip_prefix(repository_root()).unwrap().to_string_lossy();
         path.ends_with(".rs") && !path.ends_with("tests.rs") && !path.contains("/tests/")
     });
     product_files.map(|file| strip_tests_and_comments(&fs::read_to_string(file).unwrap())).collect()
@@ -39,35 +35,23 @@ fn find_literals(file_marker: &str, markers: &[&str]) -> Names {
     matching_sources.flat_map(|source| markers.iter().flat_map(|marker| literals_after(source, marker))).collect()
 }
 
-pub fn log_events() -> Names {
-    find_literals("target:", &["fact = \"", "step_line!("])
-}
-
-pub fn metric_names_and_labels() -> Names {
-    let mut names = find_literals("prometheus_client", &["registry.register", "  plain ", "  timed "]);
-    names.extend(find_literals("get_or_create(", &["[(\"", ", (\"", "= (\"", "((\""]));
-    names
-}
-
-/// Fails unless each name in the `snapshot` file is a literal in a source file that contains one of `file_markers`.
-fn assert_literals_remain(snapshot: &str, file_markers: &[&str]) {
-    let mut sources = read_product_sources();
-    sources.retain(|source| file_markers.iter().any(|marker| source.contains(marker)));
-    let mut missing_names = recorded_names(snapshot);
-    // The library added `_info` to this literal. The gauge that replaced it is registered with its whole name.
-    if snapshot == METRICS && missing_names.remove("build") {
-        missing_names.insert("build_info".into());
+#[test]
+fn the_list_of_public_names_is_current() {
+    let kinds = [
+        ("label", find_literals("get_or_create(", &["[(\"", ", (\"", "= (\"", "((\""])),
+        ("log event", find_literals("fact = ", &["fact = \"", "step_line!("])),
+        ("metric", find_literals("prometheus_client", &["registry.register", "  plain ", "  timed "])),
+    ];
+    let names: Names =
+        kinds.iter().flat_map(|(kind, names)| names.iter().map(move |name| format!("{kind} {name}"))).collect();
+    let file = repository_root().join("tests/compat/public-names.txt");
+    if env_var("INSTA_UPDATE").is_some_and(|mode| mode == "always") {
+        fs::write(&file, names.iter().map(|name| format!("{name}\n")).collect::<String>()).unwrap();
     }
-    missing_names.retain(|name| !sources.iter().any(|source| source.contains(&format!("\"{name}\""))));
-    assert!(missing_names.is_empty(), "entries of {snapshot} have disappeared: {missing_names:#?}");
-}
-
-#[test]
-fn log_event_names_remain() {
-    assert_literals_remain(LOG_EVENTS, &["fact = "]);
-}
-
-#[test]
-fn metric_and_label_names_remain() {
-    assert_literals_remain(METRICS, &["prometheus_client", "get_or_create("]);
+    let listed: Names = fs::read_to_string(file).unwrap().lines().map(str::to_owned).collect();
+    let (removed, added) = (&listed - &names, &names - &listed);
+    assert!(
+        removed.is_empty() && added.is_empty(),
+        "removed: {removed:?}, added: {added:?}; run with INSTA_UPDATE=always"
+    );
 }

@@ -9,7 +9,7 @@ use rusqlite::Connection;
 use rusqlite::types::ValueRef;
 use serde_json::Value;
 
-use crate::fixture::{Fixture, Names, names_in};
+use crate::fixture::{Fixture, Names};
 use crate::raw_store::sealing_key;
 
 pub const SNAPSHOT: &str = "stored-names.txt";
@@ -84,26 +84,13 @@ fn is_enum_variant(path: &str, text: &str) -> bool {
         && text.chars().all(|ch| ch.is_ascii_lowercase() || ch == '_')
 }
 
-/// Fails if a name has gone, or if one is written that none of `releases` knows although the scenario uses nothing new.
-pub fn assert_same_as_released(releases: &[Fixture], database: &Path) {
+/// Fails if a name that `release` wrote has gone.
+pub fn assert_none_removed(release: &Fixture, database: &Path) {
     let names = read_stored_names(database);
-    let recorded = names_in(releases, SNAPSHOT);
+    let recorded = release.read_names(SNAPSHOT);
     // If a run is slow enough for a worker to recheck a waiting delivery, its reason also appears in the timeline.
     let without_timeline = |name: &String| name.replace(".timeline.entries[].why=", ".why=");
     let mut removed_names = &recorded - &names;
     removed_names.retain(|name| !names.contains(&without_timeline(name)));
     assert!(removed_names.is_empty(), "entries of {SNAPSHOT} have disappeared: {removed_names:#?}");
-    let mut added_names = &names - &recorded;
-    added_names.retain(|name| !recorded.contains(&without_timeline(name)));
-    // Every templated notification has this field, and releases before 0.3 ignore it.
-    added_names.remove("inputs.body.source.template.rules");
-    // Every release that has cells reads this list, although its own scenario left it empty.
-    added_names.remove("inputs.body.source.template.cells.shared[]");
-    // These keys of a map, which every release reads, say when an address was added.
-    added_names.retain(|name| !name.starts_with("profiles.body.written_at.+"));
-    // Written only in store format 0.8, which older nodes refuse.
-    added_names.remove("devices.body.added_at");
-    added_names.remove("deliveries.body.email_date");
-    added_names.retain(|name| !name.ends_with(".has_rules_v6"));
-    assert!(added_names.is_empty(), "omit these when they are unused, or older nodes must wait: {added_names:#?}");
 }

@@ -1,6 +1,6 @@
 //! The replays of every recorded store. A test's name starts with its release, as in
-//! `stores::v0_4_0::workspace::on_redis`, so that a filter can select releases. `stores::interrupted` repeats them with
-//! `store.keep_rollback`, after first starts that were killed.
+//! `stores::v0_4_0::workspace::on_redis`, so that a filter can select releases. `stores::interrupted` repeats them after
+//! first starts that were killed.
 
 use std::collections::BTreeSet;
 
@@ -110,6 +110,7 @@ releases! {
     v0_5_0: sqlite, redis, history, workspace, format_0_4, format_0_5;
     v0_6_0: sqlite, redis, history, workspace, format_0_4, format_0_5;
     v0_7_0: sqlite, redis, history, workspace, format_0_4, format_0_5, format_0_7;
+    v0_8_0: sqlite, redis, history, workspace, format_0_4, format_0_5, format_0_7, format_0_8;
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::api::{Api, expect_str};
 use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
 use crate::json::{differences, stable_part};
-use crate::program::{copy_directory, env_var, repository_root};
+use crate::program::copy_directory;
 use crate::replay::{READ, SEND};
 use crate::wait::wait_for;
 
@@ -200,23 +200,4 @@ pub fn replay(release: &Fixture, store: Store) {
     let api = installation.start(READ.start_times[0]);
     assert_eq!(differences("", &fixture.read_json(store, "read"), &read(&api, &manifest)), [""; 0]);
     assert_works(&mut installation, api, &slack, &manifest);
-}
-
-#[test]
-#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
-fn the_last_release_continues_after_a_rollback() {
-    for store in Store::ALL {
-        let mut installation = Installation::new(store, &repository_root().join("tests/compat/inputs"));
-        let slack = configure(&mut installation);
-        // The last release creates the store, because a new store gets the newest format.
-        installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
-        installation.start("2026-01-15T11:00:00Z");
-        installation.stop();
-        let older = installation.program.take();
-        installation.keep_rollback = true;
-        let manifest = fill(&mut installation);
-        installation.program = older;
-        let api = installation.start(READ.start_times[1]);
-        assert_works(&mut installation, api, &slack, &manifest);
-    }
 }

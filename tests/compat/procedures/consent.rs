@@ -5,11 +5,10 @@ use serde_json::{Value, json};
 
 use super::copy::{COPY, prepare};
 use super::restore::restore;
-use super::{NEW_KEY, OLD_KEY, TODAY, open, open_release, set_keys, wait_for_history};
+use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys, wait_for_history};
 use crate::api::{Api, expect_str};
-use crate::fixture::Fixture;
 use crate::installation::Store;
-use crate::program::{copy_directory, env_var};
+use crate::program::copy_directory;
 use crate::replay::READ;
 use crate::wait::wait_for;
 
@@ -135,39 +134,4 @@ fn after_restoring_a_backup_that_lacks_the_opt_outs() {
         redis.keys::<_, Vec<String>>("*}:changes").unwrap().is_empty().then_some(()).ok_or_else(String::new)
     });
     assert_kept(&restore(&mut installation, LATER));
-}
-
-#[test]
-#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
-fn across_a_rollback() {
-    let mut installation = open_release(&Fixture::last_release(), Store::Redis);
-    installation.keep_rollback = true;
-    let api = installation.start(TODAY);
-    use_marketing(&api);
-    opt_out(&api);
-    api.call("PUT /v1/recipients/lifted", json!({"email": "lifted@example.com"}));
-    switch_tips(&api, "lifted", false);
-    api.call("DELETE /v1/recipients/lifted", Value::Null);
-    switch_tips(&api, "lifted", true);
-
-    installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
-    let api = installation.restart();
-    assert_receives(&api, &["switched"], true);
-    assert_receives(&api, &["refused"], false);
-
-    // Both rewrite the record that names the former address.
-    api.call("PUT /v1/recipients/left/block", json!({"reason": "Fraud"}));
-    api.call("DELETE /v1/recipients/left/block", Value::Null);
-    // These write only the id's own record.
-    for (recipient, is_on) in [("left", true), ("deleted", false), ("lifted", false), ("reused", true)] {
-        switch_tips(&api, recipient, is_on);
-    }
-    api.call("PATCH /v1/preferences/excepted", json!({"categories": {"marketing": {"email": false}}}));
-
-    installation.program = None;
-    let api = installation.restart();
-    assert_receives(&api, &["refused-erased", "moved"], false);
-    assert!(!address_gets_tips(&api, "reused", "after"));
-    let holders = [("left", true), ("excepted", false), ("deleted", false), ("lifted", false)];
-    assert_former_addresses_follow_their_holders(&api, &holders);
 }

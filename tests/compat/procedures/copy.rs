@@ -28,6 +28,12 @@ pub(super) fn prepare_at(installation: &mut Installation, time: &str, change: im
     installation.save_config("new.toml");
 }
 
+fn open_upgraded(store: Store) -> Installation {
+    let mut installation = open(store);
+    installation.upgrade(TODAY);
+    installation
+}
+
 fn add_postgres(installation: &mut Installation) {
     installation.postgres.get_or_insert_with(PostgresServer::start);
     installation.has_records_in_postgres = true;
@@ -54,7 +60,7 @@ fn redis_keys(installation: &Installation, pattern: &str) -> Vec<Vec<u8>> {
 }
 
 fn sqlite_to_redis_and_postgres() -> Installation {
-    let mut installation = open(Store::Sqlite);
+    let mut installation = open_upgraded(Store::Sqlite);
     prepare(&mut installation, |installation| {
         installation.store = Store::History;
         add_postgres(installation);
@@ -136,7 +142,7 @@ fn from_sqlite_with_history_to_redis_and_on_to_fewer_shards() {
 
 #[test]
 fn to_another_shard_count() {
-    let mut installation = open(Store::Redis);
+    let mut installation = open_upgraded(Store::Redis);
     prepare(&mut installation, |installation| installation.other_shard_count = Some(7));
     installation.run(COPY, &[0]);
     installation.stop();
@@ -158,7 +164,7 @@ fn to_another_shard_count() {
 #[test]
 fn records_to_postgres_in_place() {
     for store in [Store::Redis, Store::Sqlite] {
-        let mut installation = open(store);
+        let mut installation = open_upgraded(store);
         prepare(&mut installation, add_postgres);
         assert_says(&installation, COPY, 0, "its records are in Postgres");
         assert!(redis_keys(&installation, "*:wf:*").is_empty());
@@ -172,7 +178,7 @@ fn records_to_postgres_in_place() {
 
 #[test]
 fn refusals_change_nothing() {
-    let mut installation = open(Store::Redis);
+    let mut installation = open_upgraded(Store::Redis);
     prepare(&mut installation, |installation| installation.other_shard_count = Some(7));
     installation.other_shard_count = None;
     assert_says(&installation, "store copy --from old.toml --to belfry.toml", 1, "to SQLite is not supported");
@@ -192,7 +198,7 @@ fn refusals_change_nothing() {
 
 #[test]
 fn smoke_an_empty_redis_beside_a_sqlite_file_warns_and_is_then_no_target() {
-    let mut installation = open(Store::Sqlite);
+    let mut installation = open_upgraded(Store::Sqlite);
     prepare(&mut installation, |installation| installation.store = Store::Redis);
     installation.start_server("");
     assert!(fs::read_to_string(installation.path("belfry.log")).unwrap().contains("run `belfry store copy`"));
@@ -201,7 +207,7 @@ fn smoke_an_empty_redis_beside_a_sqlite_file_warns_and_is_then_no_target() {
 
 #[test]
 fn going_back_retires_the_target_and_holds_the_source() {
-    let mut installation = open(Store::Sqlite);
+    let mut installation = open_upgraded(Store::Sqlite);
     prepare(&mut installation, |installation| installation.store = Store::Redis);
     installation.run(COPY, &[0]);
     installation.run(COPY, &[0]);

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use belfry_core::crypto::links::SealingKey;
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::migrations::Migration;
+use belfry_core::ports::markers::Marker;
 use belfry_domain::{DeliveryId, Key, KeyKind, derive_key};
 use redis::Commands as _;
 use serde_json::{Value, json};
@@ -191,6 +192,8 @@ fn add_unindexed_members(installation: &Installation, api: &Api) {
     let member = |number| json!({"id": format!("member{number}"), "email": format!("Member{number}@example.com"), "phone": SHARED_PHONE});
     api.call("POST /v1/recipients", json!({"recipients": Vec::from_iter((0..130).map(member))}));
     add_destination(api, 0);
+    installation.wait_for_migrations();
+    installation.remove_marker(Marker::Migrated(Migration::AddressIndex));
     if installation.store == Store::Redis {
         let mut redis = redis::Client::open(installation.redis_url()).unwrap();
         let index_keys: Vec<String> = redis.keys("*}:x:0").unwrap();
@@ -222,7 +225,7 @@ fn start_with_workflow(installation: &mut Installation) -> Api {
     add_unindexed_members(installation, &api);
     fs::write(installation.path("belfry.toml"), config).unwrap();
     let api = installation.restart();
-    wait_for_migrations(installation);
+    installation.wait_for_migrations();
     assert_eq!(erase(&api, &json!({"addresses": [SHARED_PHONE]}))["profiles"], 130);
     define_workflows(&api);
     api

@@ -3,10 +3,11 @@
 use serde_json::{Value, json};
 
 use super::format_0_4::{erase, read_store, reshard_and_restore, rotate_and_copy_to_redis};
-use super::{NEXT_DAY, TODAY, open, open_release};
+use super::{NEXT_DAY, TODAY, open};
 use crate::api::{Api, expect_str};
-use crate::fixture::Fixture;
 use crate::installation::Store;
+use crate::raw_store::edit_records;
+use crate::replay::READ;
 
 const START_AT: &str = "2026-01-16T00:30:00Z";
 const TRIGGER: &str = "POST /v1/workflows/boarding/trigger";
@@ -49,9 +50,8 @@ fn a_waiting_trigger_survives_a_rotation_two_copies_and_a_restore() {
 }
 
 #[test]
-fn what_is_accepted_before_the_format_rises_keeps_the_previous_rules() {
-    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
-    installation.keep_rollback = true;
+fn what_was_accepted_before_format_0_8_keeps_the_previous_rules() {
+    let mut installation = open(Store::Sqlite);
     let api = installation.start(TODAY);
     define_workflow(&api, "6h");
     let trigger = |api: &Api, name: &str| {
@@ -62,14 +62,14 @@ fn what_is_accepted_before_the_format_rises_keeps_the_previous_rules() {
         api.wait_for_value(&format!("/v1/recipients/{name}/runs"), "/data/0/state", "waiting");
     };
     trigger(&api, "before");
-    let later = json!({"to": {"topics": ["flight"]}, "start_at": START_AT, "data": {"gate": 7}});
-    let refusal = api.with_idempotency_key("later").exchange(TRIGGER, &later);
-    assert!(refusal["status"] == 422 && refusal.to_string().contains("needs store format 0.8"), "{refusal}");
+    installation.stop();
+    edit_records(&mut installation, TODAY, |record| {
+        let flag = br#","has_rules_v6":true"#;
+        let at = record.windows(flag.len()).position(|window| window == flag)?;
+        Some([&record[..at], &record[at + flag.len()..]].concat())
+    });
 
-    installation.keep_rollback = false;
-    let api = installation.restart();
-    installation.run("store upgrade", &[0]);
-    api.with_idempotency_key("later").call(TRIGGER, later);
+    let api = installation.start(READ.start_times[1]);
     trigger(&api, "after");
     installation.stop();
     let api = installation.start(NEXT_DAY);

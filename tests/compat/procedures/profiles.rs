@@ -110,7 +110,6 @@ fn an_attribute_is_false_in_templates_from_the_first_start_on_an_older_store() {
     };
     for store in STORES {
         let mut installation = open_format_0_5(store);
-        installation.keep_rollback = true;
         let api = installation.start(TODAY);
         api.publish_template("card", "Card: {{ '4711.42' if belfry.recipient.attributes.show else 'new payment' }}");
         for (id, show) in [("shown", true), ("hidden", false)] {

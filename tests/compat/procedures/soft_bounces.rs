@@ -11,7 +11,6 @@ use super::{TODAY, open_release};
 use crate::api::{Api, expect_str};
 use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
-use crate::program::env_var;
 use crate::wait::wait_for;
 
 const ADDRESS: &str = "full@soft.example.com";
@@ -108,25 +107,5 @@ fn an_erasure_deletes_a_count_and_so_does_its_expiry() {
             wait_for_purge(&newsletter.installation, time);
             assert_eq!(read_store(&mut newsletter.installation, time).contains(COUNT), is_stored, "{time}");
         }
-    }
-}
-
-#[test]
-#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
-fn the_last_release_leaves_a_count_alone_and_obeys_a_rest() {
-    let older = env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade");
-    let mut newsletter = Newsletter::new(Store::Redis);
-    newsletter.installation.keep_rollback = true;
-    let mut bounce_with = |number, program: Option<&String>| {
-        newsletter.installation.program = program.cloned();
-        newsletter.bounce(&day(number))
-    };
-    let programs = [(1, None), (2, None), (3, Some(&older)), (4, None), (5, None)];
-    assert_eq!(programs.map(|(number, program)| bounce_with(number, program)), [false, false, false, false, true]);
-
-    newsletter.installation.program = Some(older);
-    let api = newsletter.start(&day(6));
-    for (class, state) in [("marketing", "suppressed"), ("receipt", "accepted")] {
-        api.wait_for_value(&Newsletter::send(&api, class, class), "/deliveries/0/state", state);
     }
 }

@@ -1,21 +1,24 @@
-//! "Upgrade" and "Roll back" in `docs/upgrades.md`.
+//! `docs/upgrades.md`, as far as it needs no older binary. `tests/it/nodes/hand_over.rs` has the rest.
 
-use belfry_core::ports::markers::Marker;
+use std::fs;
+use std::time::{Duration, UNIX_EPOCH};
+
 use belfry_core::store_format::StoreFormat;
-use redis::Commands as _;
 use rusqlite::Connection;
 use serde_json::json;
 
-use super::{
-    NEW_KEY, NEXT_DAY, OLD_KEY, TODAY, assert_intact, assert_replays_of, open, open_release, recorded, set_keys,
-};
+use super::copy::{COPY, prepare};
+use super::format_0_4::erase;
+use super::{NEXT_DAY, TODAY, assert_replays_of, has_logged, open, open_release, recorded};
 use crate::api::{Api, expect_str};
 use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
-use crate::program::env_var;
 use crate::raw_store::edit_records;
 use crate::replay::READ;
 use crate::scenario::{email_request, notification_path};
+use crate::wait::wait_for;
+
+const BACKUP: &str = "store/belfry.db.before-upgrade";
 
 /// Stores the snapshot of a new template, for a message that is due tonight.
 fn schedule_with_new_template(api: &Api, name: &str) {
@@ -23,6 +26,11 @@ fn schedule_with_new_template(api: &Api, name: &str) {
     let request = json!({"class": "receipt", "to": {"email": format!("{name}@example.com")}, "template": name,
         "send_at": "2026-01-15T20:00:00Z"});
     api.with_idempotency_key(name).call("POST /v1/notifications", request);
+}
+
+fn count_unencrypted_snapshots(installation: &Installation) -> u32 {
+    let query = "SELECT count(*) FROM templates WHERE typeof(files) = 'text'";
+    Connection::open(installation.store_file()).unwrap().query_row(query, [], |row| row.get(0)).unwrap()
 }
 
 fn count_readable_snapshots(installation: &Installation) -> u32 {
@@ -36,37 +44,118 @@ fn smoke_new_snapshots_are_encrypted_also_in_a_store_from_before_0_3() {
     let api = installation.start(TODAY);
     schedule_with_new_template(&api, "first");
     assert_eq!(count_readable_snapshots(&installation), 0);
-    installation.run("store reencrypt --unencrypted-snapshots", &[0]);
-    schedule_with_new_template(&api, "second");
-    assert_eq!(count_readable_snapshots(&installation), 1);
+    assert_ne!(count_unencrypted_snapshots(&installation), 0);
     installation.run("store reencrypt", &[0]);
-    assert_eq!(count_readable_snapshots(&installation), 0);
+    assert_eq!(count_unencrypted_snapshots(&installation), 0);
 }
 
+/// Even with `--hand-over`, because only nodes of 0.8 and later can be stopped from outside.
 #[test]
-fn a_node_waits_while_one_that_cannot_read_the_format_may_be_running() {
+fn a_node_waits_while_one_of_0_7_may_be_running() {
     for is_older in [false, true] {
-        let mut installation = open_release(&Fixture::for_version("0.6.0"), Store::Redis);
+        let mut installation = open_release(&Fixture::for_version("0.7.0"), Store::Redis);
         installation.start(TODAY);
         installation.kill_server();
-        let mut redis = redis::Client::open(installation.redis_url()).unwrap();
-        let keys: Vec<String> = redis.keys("*:markers").unwrap();
-        assert_eq!(redis.hdel(&keys[0], Marker::Format7.name()), Ok(1));
+        installation.remove_marker(StoreFormat::MARKER);
         installation.stop();
         edit_records(&mut installation, TODAY, |record| {
             let text = std::str::from_utf8(record).ok().filter(|text| is_older && text.contains(r#""over_ms""#))?;
             let own_format = format!(r#""format":"{}""#, StoreFormat::CURRENT.name());
-            Some(text.replace(&own_format, r#""format":"0.5""#).into_bytes())
+            Some(text.replace(&own_format, r#""format":"0.7""#).into_bytes())
         });
 
-        installation.start(TODAY);
+        installation.start_with("2026-01-15T12:01:06Z", "--hand-over");
         let log = installation.log();
         let position = |text: &str| log.iter().position(|line| line.to_string().contains(text));
         let raised = position("store_format_raised").unwrap();
-        for text in ["store_format_blocked", "runs an older release"] {
-            assert_eq!(position(text).map(|index| index < raised), is_older.then_some(true), "{text}");
-        }
+        let waited = position("runs an older release; stop every such node (");
+        assert_eq!(waited.map(|index| index < raised), is_older.then_some(true));
     }
+}
+
+fn is_raised(installation: &Installation) -> bool {
+    installation.markers().iter().any(|name| name == StoreFormat::MARKER.name())
+}
+
+#[test]
+fn smoke_only_a_start_that_passes_its_checks_raises_the_format() {
+    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    prepare(&mut installation, |_| {});
+    let raise_notice = "the store has an older format, 0.8";
+    assert!(installation.run("doctor", &[0, 3]).contains(raise_notice));
+    let stored = || fs::read(installation.store_file()).unwrap();
+    let before = stored();
+    for command in ["keys list", "restored", "store reencrypt --dry-run", "store backup copy.db"] {
+        installation.run(command, &[0, 3]);
+    }
+    for command in ["keys create", "keys revoke key_0123456789ab", "store reencrypt", "restored release --yes", COPY] {
+        let refusal = installation.run(command, &[1]);
+        assert!(refusal.contains("the store has format 0.8, and this command writes only"), "{command}: {refusal}");
+    }
+    assert!(stored() == before);
+
+    fs::create_dir(installation.path("workflows")).unwrap();
+    fs::write(installation.path("workflows/broken.toml"), "steps = 1").unwrap();
+    assert!(installation.run("serve --port 0", &[1, 78]).contains("broken"));
+    assert!(!is_raised(&installation) && !installation.path(BACKUP).exists());
+    fs::remove_dir_all(installation.path("workflows")).unwrap();
+    installation.start_server("");
+    assert!(is_raised(&installation) && !installation.run("doctor", &[0, 3]).contains(raise_notice));
+}
+
+#[test]
+fn smoke_the_backup_of_a_sqlite_store_is_the_way_back_until_an_erasure() {
+    let release = Fixture::last_release();
+    let mut installation = open_release(&release, Store::Sqlite);
+    fs::write(installation.path(&format!("{BACKUP}-partial")), "left by a killed start").unwrap();
+    installation.start(TODAY);
+    let log = installation.log();
+    let written = log.iter().find(|line| line["fact"] == "upgrade_backup_written").unwrap();
+    assert!(expect_str(&written["file"]).ends_with(BACKUP), "{written}");
+    installation.stop();
+
+    fs::copy(installation.path(BACKUP), installation.store_file()).unwrap();
+    assert!(!is_raised(&installation));
+    let api = installation.start(TODAY);
+    assert_replays_of(&release, &READ, Store::Sqlite, &api);
+    assert!(installation.path(BACKUP).exists());
+    erase(&api, &json!({"recipient": "ann"}));
+    let files = fs::read_dir(installation.path("store")).unwrap().map(|entry| entry.unwrap().file_name());
+    assert_eq!(files.filter(|name| name.to_string_lossy().contains("before-upgrade")).count(), 0);
+}
+
+#[test]
+fn the_backup_is_deleted_after_a_week() {
+    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    installation.upgrade(TODAY);
+    let written_at =
+        UNIX_EPOCH + Duration::from_secs(TODAY.parse::<jiff::Timestamp>().unwrap().as_second().cast_unsigned());
+    fs::File::open(installation.path(BACKUP)).unwrap().set_modified(written_at).unwrap();
+    installation.upgrade("2026-01-22T11:00:00Z");
+    assert!(installation.path(BACKUP).exists());
+    installation.start("2026-01-22T13:00:00Z");
+    wait_for("the deletion", || {
+        has_logged(&installation, "upgrade_backup_deleted").then_some(()).ok_or_else(String::new)
+    });
+    assert!(!installation.path(BACKUP).exists());
+}
+
+#[test]
+fn a_store_that_cannot_be_backed_up_is_raised_and_the_log_says_why() {
+    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    fs::create_dir(installation.path(BACKUP)).unwrap();
+    installation.start(TODAY);
+    let log = installation.log();
+    let failure = log.iter().find(|line| line["fact"] == "upgrade_backup_failed").unwrap();
+    assert!(expect_str(&failure["why"]).contains("directory") && is_raised(&installation), "{failure}");
+}
+
+#[test]
+fn a_running_node_sets_the_marker_again_if_redis_loses_it() {
+    let mut installation = open_release(&Fixture::last_release(), Store::Redis);
+    installation.start(TODAY);
+    installation.remove_marker(StoreFormat::MARKER);
+    wait_for("the marker", || is_raised(&installation).then_some(()).ok_or_else(String::new));
 }
 
 /// Before format 0.5, all workspaces shared their collapse groups.
@@ -88,50 +177,6 @@ fn versions_from_before_and_after_the_raise_supersede_each_other() {
 }
 
 #[test]
-#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
-fn upgrade_rotate_and_roll_back() {
-    let older = env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade");
-    let release = Fixture::last_release();
-    for store in [Store::Sqlite, Store::Redis, Store::History] {
-        let mut installation = open_release(&release, store);
-        set_keys(&installation, &[NEW_KEY, OLD_KEY]);
-        installation.program = Some(older.clone());
-        assert_replays_of(&release, &READ, store, &installation.start(TODAY));
-
-        installation.program = None;
-        installation.keep_rollback = true;
-        installation.run("check-config", &[0]);
-        assert_replays_of(&release, &READ, store, &installation.restart());
-        installation.run("store reencrypt", &[0]);
-
-        set_keys(&installation, &[NEW_KEY]);
-        installation.program = Some(older.clone());
-        let api = installation.restart();
-        assert_intact(&release, &mut installation, &api);
-    }
-}
-
-#[test]
-#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
-fn the_last_release_sends_a_message_whose_requested_expiry_is_after_that_of_its_class() {
-    for store in [Store::Sqlite, Store::Redis] {
-        let mut installation = open(store);
-        installation.keep_rollback = true;
-        let request = json!({"class": "marketing", "to": {"email": "late@example.com"},
-            "content": {"subject": "Hello", "text": "Hello"},
-            "send_at": "2026-01-15T20:00:00Z", "expires_at": "2026-01-25T20:00:00.000Z"});
-        let api = installation.start(TODAY);
-        let response = api.with_idempotency_key("late").call("POST /v1/notifications", request.clone());
-        let path = format!("/v1/notifications/{}", response["id"].as_str().unwrap());
-        assert_ne!(api.wait_for_value(&path, "/state", "scheduled")["expires_at"], request["expires_at"]);
-        installation.stop();
-
-        installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
-        installation.start("2026-01-15T20:01:00Z").wait_for_value(&path, "/state", "accepted");
-    }
-}
-
-#[test]
 fn smoke_a_device_id_with_a_number_sign_gets_pushes_in_an_upgraded_store() {
     let mut installation = open(Store::Sqlite);
     let device = json!({"kind": "fcm", "token": "zoes-phone"});
@@ -142,48 +187,4 @@ fn smoke_a_device_id_with_a_number_sign_gets_pushes_in_an_upgraded_store() {
     let push = json!({"class": "receipt", "to": {"recipient": "zoe"}, "channels": ["push"], "content": {"push": {"title": "Hi"}}});
     api.with_idempotency_key("push").call("POST /v1/notifications", push);
     api.wait_for_messages("zoes-phone", 1);
-}
-
-#[test]
-#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
-fn the_last_release_sends_accepted_runs_and_rows_with_ids_that_it_would_refuse() {
-    let mut installation = open_release(&Fixture::last_release(), Store::Redis);
-    installation.keep_rollback = true;
-    let api = installation.start_with(TODAY, "--roles api").with_idempotency_key("ids");
-    api.call("PUT /v1/recipients/å'%23", json!({"email": "asa@example.com"}));
-    api.call("POST /v1/topics/å'%23/subscribers", json!({"add": ["å'#"]}));
-    let notification = json!({"class": "receipt", "channels": ["email"], "content": {"subject": "Hi", "text": "Hi"}});
-    let broadcast = api.call("POST /v1/broadcasts", json!({"name": "ids", "notification": notification}));
-    let path = format!("/v1/broadcasts/{}", expect_str(&broadcast["id"]));
-    api.call(&format!("PUT {path}/audience"), json!([{"recipient": "å'#"}]));
-    api.call(&format!("POST {path}/start"), json!({}));
-    api.call("POST /v1/topics/å'%23/notifications", notification);
-
-    installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
-    installation.restart().wait_for_messages("asa@example.com", 2);
-}
-
-#[test]
-#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
-fn the_last_release_sends_a_call_only_to_the_voip_token_of_its_request() {
-    let tokens = ["0101010101010101", "0202020202020202"];
-    let devices =
-        json!([{"kind": "apns", "token": tokens[0]}, {"kind": "apns", "token": tokens[1], "push_type": "voip"}]);
-    let request = json!({"class": "transactional", "to": {"devices": devices}, "channels": ["apns"],
-        "content": {"push": {"data": {"call": "7"}, "apns": {"push_type": "voip"}}},
-        "send_at": "2026-01-15T20:00:00Z", "expires_at": "2026-01-15T21:00:00Z"});
-    for store in [Store::Sqlite, Store::Redis] {
-        let mut installation = open_release(&Fixture::last_release(), store);
-        installation.keep_rollback = true;
-        let response =
-            installation.start(TODAY).with_idempotency_key("call").call("POST /v1/notifications", request.clone());
-        installation.stop();
-
-        installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
-        let api = installation.start("2026-01-15T20:01:00Z");
-        let sent =
-            api.wait_for_value(&format!("/v1/notifications/{}", expect_str(&response["id"])), "/state", "accepted");
-        assert_eq!(sent["deliveries"].as_array().unwrap().len(), 1);
-        api.wait_for_messages(tokens[1], 1);
-    }
 }

@@ -140,7 +140,7 @@ impl Scenario {
             self.api.call("PUT /v1/inbox/ann/state", json!({"ids": [newest_id], "state": state}));
         }
         self.manifest["inbox_token"] =
-            self.api.call("POST /v1/inbox/ann/token", json!({"lasts": "1h"}))["token"].take();
+            self.api.call("POST /v1/recipients/ann/token", json!({"can": ["inbox"], "lasts": "1h"}))["token"].take();
     }
 
     /// Creates three OTP codes: a valid code with one wrong guess, a used code and a locked code.
