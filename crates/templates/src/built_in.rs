@@ -1,9 +1,6 @@
 //! The templates embedded in the binary, by path relative to the templates folder. A test checks this list against the
 //! folder.
 //!
-//! Built-in templates use only filters that every release has, because during a rolling upgrade an older node may
-//! render a newer version from the store.
-//!
 //! `login_code` has no WhatsApp part, because each business has its own approved template.
 
 /// Whether a built-in template has this name, whatever overrides it.

@@ -136,7 +136,7 @@ impl<'a> Allowlist<'a> {
         }
     }
 
-    /// Returns `values` without secrets, and without unknown keys, which may be a newer version's secrets.
+    /// Returns `values` without secrets, and without unknown keys, which may be another version's secrets.
     pub fn redact(self, values: &Values) -> Values {
         let mut redacted = Values::new();
         for key in self.plain_keys() {

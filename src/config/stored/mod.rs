@@ -101,7 +101,7 @@ impl Config {
             let Some(key) =
                 EntryKey::split_section(dotted_key).and_then(|(section, name)| EntryKey::parse(section, name))
             else {
-                state.hold_all(dotted_key, "a newer version of Belfry stored it".into());
+                state.hold_all(dotted_key, "this version of Belfry has no such section".into());
                 continue;
             };
             state.overridden_keys.extend(self.overridden_keys(&key, &entry.values));

@@ -53,7 +53,7 @@ impl AcceptLedger {
         self.notification_ids.lock().unwrap().clone()
     }
 
-    fn record_accepted(&self, intent: String, id: String) {
+    pub(crate) fn record_accepted(&self, intent: String, id: String) {
         let previous_id = self.notification_ids.lock().unwrap().insert(intent.clone(), id.clone());
         assert!(previous_id.is_none_or(|previous_id| previous_id == id), "{intent} got two ids");
         self.accepted_count.fetch_add(1, Ordering::SeqCst);

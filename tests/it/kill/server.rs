@@ -1,7 +1,7 @@
 //! Runs the real server process with a store and configuration that outlive it.
 
 use std::io::{BufRead, BufReader};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -68,6 +68,11 @@ impl ServerDir {
 
     /// Starts the server from the binary at `program`, which may be another build of Belfry.
     pub(crate) fn start_program(&self, program: &Path, extra_args: &[&str]) -> Server {
+        self.spawn_program(program, extra_args).wait_until_started()
+    }
+
+    /// Like [`Self::start_program`], but returns at once.
+    pub(crate) fn spawn_program(&self, program: &Path, extra_args: &[&str]) -> StartingServer<'_> {
         let log = fs::File::options().create(true).append(true).open(self.folder().join("log")).unwrap();
         let mut child = Command::new(program)
             .args(["serve", "--port", "0", "--config", "belfry.toml"])
@@ -90,11 +95,8 @@ impl ServerDir {
                 }
             }
         });
-        let Ok(address) = address_receiver.recv_timeout(START_TIMEOUT) else {
-            child.kill().unwrap();
-            panic!("the server printed no address; log: {}", self.log());
-        };
-        Server { child, address }
+        let server = Server { child, address: (Ipv4Addr::UNSPECIFIED, 0).into() };
+        StartingServer { server, address_receiver, directory: self }
     }
 
     /// Returns the log of every server started in this directory so far.
@@ -120,6 +122,26 @@ fn parse_address(line: &str) -> Option<SocketAddr> {
     let end =
         from_address_start.find(|ch: char| !matches!(ch, '0'..='9' | '.' | ':')).unwrap_or(from_address_start.len());
     from_address_start[..end].parse().ok()
+}
+
+/// A server that has yet to print its address.
+pub(crate) struct StartingServer<'a> {
+    server: Server,
+    address_receiver: mpsc::Receiver<SocketAddr>,
+    directory: &'a ServerDir,
+}
+
+impl StartingServer<'_> {
+    pub(crate) fn wait_until_started(mut self) -> Server {
+        let address = self.address_receiver.recv_timeout(START_TIMEOUT);
+        self.server.address =
+            address.unwrap_or_else(|_| panic!("the server printed no address; log: {}", self.directory.log()));
+        self.server
+    }
+
+    pub(crate) fn kill(self) {
+        self.server.kill();
+    }
 }
 
 pub(crate) struct Server {

@@ -1,43 +1,34 @@
-//! Upgrade and rollback between two versions that share a store. `BELFRY_TEST_OLDER` is the path of the older binary
+//! An upgrade from the last release, with every node stopped. `BELFRY_TEST_OLDER` is the path of the older binary
 //! (see `scripts/check-upgrade`). The tests that need it are ignored by default.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::thread;
 
 use belfry_test_support::programs::{python, stdout_of};
-use belfry_test_support::wait::{wait_for_count, wait_until};
+use belfry_test_support::wait::wait_until;
 use rustix::process::Signal;
 use serde_json::json;
 
 use super::fleet::{GRACE_CONFIG, TIMEOUT, redis_config};
-use crate::kill::load::{self, AcceptLedger, NodeEndpoint, intent_name, request_body};
+use crate::kill::load::{self, AcceptLedger, intent_name, request_body};
 use crate::kill::reconcile::reconcile;
 use crate::kill::server::{Server, ServerDir};
 use crate::kill::sink::SmtpSink;
 
 const INTENTS_PER_STEP: usize = 40;
 
-fn older_and_newer_binaries() -> (PathBuf, PathBuf) {
+pub(crate) fn older_and_newer_binaries() -> (PathBuf, PathBuf) {
     let newer_binary = PathBuf::from(env!("CARGO_BIN_EXE_belfry"));
     (std::env::var_os("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade").into(), newer_binary)
 }
 
-fn stop_gracefully(mut server: Server) {
+pub(super) fn stop_gracefully(mut server: Server) {
     server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(TIMEOUT).code(), Some(0));
 }
 
-/// The upgrade step that keeps a rollback possible.
-fn keep_rollback(server_dir: &ServerDir) {
-    let path = server_dir.folder().join("belfry.toml");
-    let mut config: toml::Table = std::fs::read_to_string(&path).unwrap().parse().unwrap();
-    config["store"].as_table_mut().unwrap().insert("keep_rollback".into(), true.into());
-    std::fs::write(path, config.to_string()).unwrap();
-}
-
 /// Asserts that the server recognises these intents as duplicates, whichever version first accepted them.
-fn assert_deduplicated(server: &Server, ledger: &AcceptLedger, intent_indexes: impl Iterator<Item = usize>) {
+pub(super) fn assert_deduplicated(server: &Server, ledger: &AcceptLedger, intent_indexes: impl Iterator<Item = usize>) {
     let (mut client, notification_ids) = (server.client(), ledger.notification_ids());
     for intent_index in intent_indexes {
         let response =
@@ -48,50 +39,13 @@ fn assert_deduplicated(server: &Server, ledger: &AcceptLedger, intent_indexes: i
 }
 
 /// Asserts that every intent was sent exactly once.
-fn assert_all_sent_once(server: &Server, ledger: &AcceptLedger, sink: &SmtpSink, intent_count: usize) {
+pub(super) fn assert_all_sent_once(server: &Server, ledger: &AcceptLedger, sink: &SmtpSink, intent_count: usize) {
     let tally = reconcile(&mut server.client(), ledger, sink, intent_count);
     assert_eq!(
         (tally.duplicate_count, tally.accepted_count, sink.total_received()),
         (0, intent_count, intent_count),
         "{tally:?}"
     );
-}
-
-#[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
-fn upgrade_and_rollback_of_two_redis_nodes_under_load_lose_and_duplicate_nothing() {
-    let ((older_binary, newer_binary), store, sink, ledger) = (
-        older_and_newer_binaries(),
-        belfry_test_support::redis::RedisServer::start_default(),
-        SmtpSink::start(),
-        AcceptLedger::default(),
-    );
-    let server_dirs =
-        [(); 2].map(|()| ServerDir::with_store(&redis_config(&store.url(), "ack"), sink.address, GRACE_CONFIG));
-    let mut nodes = server_dirs.each_ref().map(|server_dir| Some(server_dir.start_program(&older_binary, &[])));
-    server_dirs.iter().for_each(keep_rollback);
-    let endpoints =
-        nodes.each_ref().map(|node| NodeEndpoint::new(Mutex::new(node.as_ref().map(|server| server.address))));
-    for (step, binary) in [&newer_binary, &newer_binary, &older_binary, &older_binary].into_iter().enumerate() {
-        let (node_index, submitted_before) = (step % 2, step * INTENTS_PER_STEP);
-        thread::scope(|scope| {
-            scope.spawn(|| {
-                load::send_round_robin(&endpoints, &ledger, submitted_before..submitted_before + INTENTS_PER_STEP)
-            });
-            wait_for_count("some are accepted", TIMEOUT, submitted_before + INTENTS_PER_STEP / 3, || {
-                ledger.accepted_count()
-            });
-            *endpoints[node_index].lock().unwrap() = None;
-            stop_gracefully(nodes[node_index].take().unwrap());
-            let node = nodes[node_index].insert(server_dirs[node_index].start_program(binary, &[]));
-            *endpoints[node_index].lock().unwrap() = Some(node.address);
-        });
-        nodes
-            .iter()
-            .flatten()
-            .for_each(|node| assert_deduplicated(node, &ledger, (0..submitted_before + INTENTS_PER_STEP).step_by(7)));
-    }
-    assert_all_sent_once(nodes[0].as_ref().unwrap(), &ledger, &sink, 4 * INTENTS_PER_STEP);
 }
 
 /// Runs `binary` until it has accepted the next batch of intents. A pause leaves them queued for the next process.
@@ -130,22 +84,19 @@ fn bump_schema_version(server_dir: &ServerDir, increment: u8) -> String {
 
 #[test]
 #[ignore = "needs an older binary; run by scripts/check-upgrade"]
-fn sqlite_upgrade_keeps_queued_deliveries_and_rollback_requires_the_same_schema_version() {
-    let ((older_binary, newer_binary), sink, ledger) =
-        (older_and_newer_binaries(), SmtpSink::start(), AcceptLedger::default());
+fn a_sqlite_upgrade_keeps_queued_deliveries_and_its_backup_is_the_way_back() {
+    let (older_binary, newer_binary) = older_and_newer_binaries();
+    let sink = SmtpSink::start();
+    let ledger = AcceptLedger::default();
     let server_dir = ServerDir::new(sink.address, "");
     accept_while_paused(&server_dir, &older_binary, &ledger);
-    keep_rollback(&server_dir);
-    let initial_schema_version = bump_schema_version(&server_dir, 0);
     resume_and_send_queued(&server_dir, &newer_binary, &ledger, &sink);
-    if bump_schema_version(&server_dir, 0) == initial_schema_version {
-        accept_while_paused(&server_dir, &newer_binary, &ledger);
-        resume_and_send_queued(&server_dir, &older_binary, &ledger, &sink);
-        bump_schema_version(&server_dir, 1);
-    } else {
-        println!("the schema version has changed since {initial_schema_version}: a rollback requires a backup");
-    }
     assert_newer_file_is_refused(&server_dir, &older_binary);
+
+    let mut restore = std::process::Command::new(&older_binary);
+    restore.args(["store", "restore", "store/belfry.db.before-upgrade", "--config", "belfry.toml"]);
+    stdout_of(restore.current_dir(server_dir.folder()));
+    assert_deduplicated(&server_dir.start_program(&older_binary, &[]), &ledger, 0..INTENTS_PER_STEP);
 }
 
 #[test]
@@ -199,59 +150,34 @@ fn write_resources(server: &Server, name: &str) -> [String; 5] {
 
 #[test]
 #[ignore = "needs an older binary; run by scripts/check-upgrade"]
-fn each_version_uses_the_resources_and_triggers_that_the_other_wrote_to_one_redis() {
+fn a_trigger_that_the_last_release_accepted_runs_with_its_resources() {
     let (older_binary, newer_binary) = older_and_newer_binaries();
     let store = belfry_test_support::redis::RedisServer::start_default();
     let sink = SmtpSink::start();
-    let [writer_dir, worker_dir] =
-        [(); 2].map(|()| ServerDir::with_store(&redis_config(&store.url(), "ack"), sink.address, GRACE_CONFIG));
-    for (name, writer_binary, worker_binary) in
-        [("forward", &older_binary, &newer_binary), ("back", &newer_binary, &older_binary)]
-    {
-        // The writer runs no workers, so only the other version can run the workflow and send.
-        let writer = writer_dir.start_program(writer_binary, &["--roles", "api"]);
-        let paths = write_resources(&writer, name);
-        let worker = worker_dir.start_program(worker_binary, &[]);
-        for path in &paths {
-            assert_eq!(worker.client().get(path).unwrap().status, 200, "{path}");
-        }
-        let trigger = json!({"to": {"recipients": [name]}, "brand": name});
-        let [first, duplicate] = [&writer, &worker]
-            .map(|node| node.client().post(&format!("/v1/workflows/{name}/trigger"), name, &trigger).unwrap());
-        assert!(duplicate.head.contains("idempotency-replayed: true"), "{first:?} {duplicate:?}");
-        for state in ["suppressed", "accepted"] {
-            let filter = json!({"recipient": name, "state": state});
-            wait_until(&format!("a notification is {state}"), TIMEOUT, || {
-                writer.client().post("/v1/notifications/search", name, &filter).unwrap().json()["data"].get(0).cloned()
-            });
-        }
-        assert_eq!(writer.client().get(&format!("/v1/recipients/{name}/runs")).unwrap().status, 200);
-        write_resources(&worker, name);
-        [writer, worker].into_iter().for_each(stop_gracefully);
-        let emails = sink.received_emails(name);
-        assert_eq!(emails.len(), 1, "{name}");
-        assert!(emails[0].text.contains("Sent by Acme"), "{}", emails[0].text);
-    }
-}
+    let server_dir = ServerDir::with_store(&redis_config(&store.url(), "ack"), sink.address, GRACE_CONFIG);
+    let name = "acme";
+    let trigger = |node: &Server| {
+        let body = json!({"to": {"recipients": [name]}, "brand": name});
+        node.client().post(&format!("/v1/workflows/{name}/trigger"), name, &body).unwrap()
+    };
+    // The older node runs no workers, so only the newer one can run the workflow and send.
+    let older = server_dir.start_program(&older_binary, &["--roles", "api"]);
+    let paths = write_resources(&older, name);
+    assert_eq!(trigger(&older).status, 202);
+    stop_gracefully(older);
 
-#[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
-fn both_versions_share_an_inbox() {
-    let (older_binary, newer_binary) = older_and_newer_binaries();
-    let store = belfry_test_support::redis::RedisServer::start_default();
-    let sink = SmtpSink::start();
-    let config = format!("{GRACE_CONFIG}\n[channels.inbox]\nproviders = ['bell']\n[providers.bell]\nkind = 'inbox'\n");
-    let dirs = [(); 2].map(|()| ServerDir::with_store(&redis_config(&store.url(), "ack"), sink.address, &config));
-    let nodes = [dirs[0].start_program(&older_binary, &[]), dirs[1].start_program(&newer_binary, &[])];
-    let request = json!({"class": "receipt", "to": {"recipient": "ann"}, "channels": ["inbox"], "content": {"push": {"title": "Hi"}}});
-    for index in 0..2 {
-        nodes[index].client().post("/v1/notifications", &intent_name(index), &request).unwrap();
-        wait_until("the other version shows the message", TIMEOUT, || {
-            (nodes[1 - index].client().get("/v1/inbox/ann").unwrap().json()["unread"] == index + 1).then_some(())
+    let newer = server_dir.start_program(&newer_binary, &[]);
+    for path in &paths {
+        assert_eq!(newer.client().get(path).unwrap().status, 200, "{path}");
+    }
+    assert!(trigger(&newer).head.contains("idempotency-replayed: true"));
+    for state in ["suppressed", "accepted"] {
+        let filter = json!({"recipient": name, "state": state});
+        wait_until(&format!("a notification is {state}"), TIMEOUT, || {
+            newer.client().post("/v1/notifications/search", name, &filter).unwrap().json()["data"].get(0).cloned()
         });
     }
-    for node in nodes {
-        assert_eq!(node.client().get("/v1/inbox/ann/counts").unwrap().json()["unread"], 2);
-        stop_gracefully(node);
-    }
+    stop_gracefully(newer);
+    let emails = sink.received_emails(name);
+    assert!(matches!(&emails[..], [email] if email.text.contains("Sent by Acme")), "{emails:?}");
 }

@@ -6,6 +6,7 @@ mod callers;
 mod cases;
 mod checker;
 mod faults;
+mod hand_over;
 mod network;
 mod redis;
 mod site;

@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::wait::wait_until;
+use rustix::process::Signal;
 use serde_json::Value;
 
 use super::network::{Cut, Host, Network};
@@ -44,13 +46,13 @@ fn program() -> PathBuf {
 }
 
 pub struct Node {
-    server: Server,
+    server: Mutex<Server>,
     pub host: Host,
     directory: ServerDir,
 }
 
 impl Node {
-    fn start(host: Host, store_config: &str, sink: &SmtpSink) -> Self {
+    fn start(host: Host, program: &Path, store_config: &str, sink: &SmtpSink) -> Self {
         let relay = host.run(|| sink.add_listener().address);
         let directory = ServerDir::with_store(store_config, relay, NODE_CONFIG);
         let write = |path: &str, text: &str| {
@@ -69,7 +71,7 @@ impl Node {
         write("templates/offer/meta.toml", TEMPLATE_META);
         write("templates/offer/subject.txt", "{{ name }}");
         write("templates/offer/text.txt", "Everything must go.");
-        Self { server: host.run(|| directory.start_program(&program(), &["--output", "json"])), host, directory }
+        Self { server: host.run(|| directory.start_program(program, &["--output", "json"])).into(), host, directory }
     }
 
     pub fn edit_config(&self, old: &str, new: &str) {
@@ -81,12 +83,22 @@ impl Node {
 
     pub fn restart(self) -> Self {
         let Self { server, host, directory } = self;
-        server.kill();
-        Self { server: host.run(|| directory.start_program(&program(), &["--output", "json"])), host, directory }
+        server.into_inner().unwrap().kill();
+        Self { server: host.run(|| directory.start_program(&program(), &["--output", "json"])).into(), host, directory }
+    }
+
+    /// Starts the program under test beside this node's, and stops that one once the new one is ready.
+    pub fn hand_over(&self) {
+        let successor =
+            self.host.run(|| self.directory.start_program(&program(), &["--output", "json", "--hand-over"]));
+        let mut older = std::mem::replace(&mut *self.server.lock().unwrap(), successor);
+        older.signal(Signal::TERM);
+        older.wait_for_exit(TIMEOUT);
     }
 
     pub fn request(&self, send: impl FnOnce(&mut Client) -> io::Result<RawResponse> + Send) -> Option<RawResponse> {
-        self.host.run(|| send(&mut Client::with_timeout(self.server.address, REQUEST_TIMEOUT)).ok())
+        let address = self.server.lock().unwrap().address;
+        self.host.run(|| send(&mut Client::with_timeout(address, REQUEST_TIMEOUT)).ok())
     }
 
     pub fn is_ready(&self) -> bool {
@@ -113,6 +125,10 @@ pub struct Site {
 
 impl Site {
     pub fn start(topology: Topology, durability: Durability) -> Self {
+        Self::start_program(&program(), topology, durability)
+    }
+
+    pub fn start_program(program: &Path, topology: Topology, durability: Durability) -> Self {
         let mut network = Network::new();
         let settings = if durability == Durability::BoundedAck { MIN_REPLICAS_SETTINGS } else { "" };
         let redis = Redis::start(&mut network, topology, settings);
@@ -127,7 +143,8 @@ impl Site {
             postgres.url().replace("127.0.0.1", &database_host.address.to_string()),
         );
         let sink = database_host.run(SmtpSink::start);
-        let nodes = Vec::from_iter((0..NODE_COUNT).map(|_| Node::start(network.add_host(), &store_config, &sink)));
+        let nodes =
+            Vec::from_iter((0..NODE_COUNT).map(|_| Node::start(network.add_host(), program, &store_config, &sink)));
         let site = Self { nodes, redis, durability, sink, postgres, database_host, _network: network };
         site.wait_until_ready();
         site

@@ -107,20 +107,21 @@ spec:
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          # /livez responds while Belfry waits for its store at startup, so a store outage does not restart pods.
+          # Finds a new pod ready within a second, which keeps a hand-over short. A pod may wait a day for its store.
           startupProbe:
-            httpGet: { path: /livez, port: http }
-            periodSeconds: 2
-            failureThreshold: 30
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 86400
           livenessProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 10
             timeoutSeconds: 5
           readinessProbe:
             httpGet: { path: /readyz, port: http }
-            periodSeconds: 2
+            periodSeconds: 5
             timeoutSeconds: 3
-            failureThreshold: 3
+            failureThreshold: 2
           # Delays shutdown until the Service has stopped routing requests to this pod.
           lifecycle:
             preStop:
