@@ -83,7 +83,7 @@ fn finalize(document: &mut OpenApi) {
     {
         *schema = Schema::AnyOf(AnyOf { items: one_of.items, description: one_of.description, ..AnyOf::default() });
     }
-    for (name, schema) in &mut components.schemas {
+    for schema in components.schemas.values_mut() {
         if let RefOr::T(schema) = schema {
             pages::merge_next_page(schema);
         }
