@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_core::policy::integrations::SmtpRules;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::parse_email;
 use crate::integrations::{IntegrationMessage, content_hashes_json};
