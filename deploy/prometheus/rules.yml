@@ -102,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: "Stored deliveries cannot be read."
-          description: "They are left unchanged and do not block other deliveries. If this follows a rollback, upgrade again."
+          description: "They are left unchanged and do not block other deliveries."
           runbook: docs/runbooks.md#store_unreadable
 
       - alert: BelfryEncryptionKeyMissing
