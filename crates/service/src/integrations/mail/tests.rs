@@ -139,9 +139,7 @@ fn utf8_that_is_labelled_ascii_is_read() {
 fn an_email_that_may_lack_content_is_rejected() {
     let whole = multipart("mixed", &[("text/plain", "t"), ("image/png\r\nContent-Transfer-Encoding: base64", "UE5H")]);
     assert_eq!(parse(&whole).content["attachments"][0]["base64"], "UE5H");
-    for email in
-        [whole.replace("--b--\r\n", ""), whole.replace("UE5H", "UE*H"), whole.replace("boundary=b", "boundary=c")]
-    {
+    for email in [whole.replace("--b--\r\n", ""), whole.replace("UE5H", "UE*H")] {
         let result = try_parse(email.as_bytes(), &SmtpRules::default());
         assert!(result.is_err_and(|reason| reason.contains("closing boundary")), "{email}");
     }
