@@ -54,10 +54,13 @@
 {/if}
 
 <style>
+  /* Accents are hard to tell apart at the size of a table. */
+  .wraps {
+    font-size: 16px;
+  }
   mark {
     border-radius: 3px;
     background: color-mix(in srgb, var(--accent) 18%, transparent);
     color: inherit;
-    font-weight: 600;
   }
 </style>

@@ -5,7 +5,7 @@ const { checkScreen } = require("./page-checks.cjs");
 // Each character stands for one byte.
 const ROWS = [
   "id;email;name",
-  "ann;ann@shop.test;Ann Lee",
+  "kim;kim@shop.test;Kim Lee",
   "antonin;antonin@shop.test;Anton\xedn Dvo\xf8\xe1k",
   "lech;lech@shop.test;Lech Wa\xb3\xeasa",
 ];
