@@ -1,33 +1,14 @@
 // The brands API.
 import { listUpTo, request, unlessMissing, type RequestOptions } from "./client";
-import type { Switches } from "./preferences";
+import type { Schemas } from "./schema";
 
 /** The id of the brand that applies to requests that name none. */
 export const DEFAULT_BRAND = "default";
 
 /** What applies in a workspace to those who have not chosen for themselves. */
-export interface WorkspaceDefaults {
-  every?: Switches;
-  categories?: Record<string, Switches>;
-  frequency?: Record<string, string>;
-}
-
-export interface BrandValues {
-  name: string;
-  from?: string;
-  reply_to?: string;
-  sms_from?: string;
-  logo_url?: string;
-  color?: string;
-  footer?: string;
-  data?: unknown;
-  workspace?: boolean;
-  defaults?: WorkspaceDefaults;
-}
-
-export interface Brand extends BrandValues {
-  id: string;
-}
+export type WorkspaceDefaults = Schemas["WorkspaceDefaults"];
+export type BrandValues = Schemas["NewBrand"];
+export type Brand = Schemas["Brand"];
 
 const pathOf = (id: string) => `/v1/brands/${encodeURIComponent(id)}`;
 
@@ -41,13 +22,7 @@ export const saveBrand = (id: string, body: BrandValues, options: RequestOptions
 
 export const deleteBrand = (id: string, options: RequestOptions) => request<null>("DELETE", pathOf(id), options);
 
-export interface SlackConnection {
-  status: "connected" | "revoked";
-  team_id: string;
-  team_name: string;
-  scopes: string[];
-  connected_at: string;
-}
+export type SlackConnection = Schemas["SlackConnection"];
 
 const slackPathOf = (id: string) => `${pathOf(id)}/connections/slack`;
 

@@ -1,98 +1,28 @@
 // The broadcasts API.
 import type { RenderedMessage } from "../ui/MessageView.svelte";
-import { fileUpload, get, request, toQueryString, UPLOAD_TIMEOUT_MS, type RequestOptions } from "./client";
+import { fileUpload, get, request, toQueryString, UPLOAD_TIMEOUT_MS, type Page, type RequestOptions } from "./client";
+import type { Having, Narrowed, Schemas } from "./schema";
 
-export interface RowProblem {
-  line: number;
-  /** A column, or a JSON pointer into the row's request. */
-  field?: string;
-  detail: string;
-}
+export type RowProblem = Schemas["RowProblem"];
 
-export interface BroadcastProgress {
-  /** The rows that were processed. Each is also in `accepted`, `repeats`, `differing` or `refused`. */
-  walked: number;
-  left: number;
-  accepted: number;
-  /** `scheduled` and `suppressed` are part of `accepted`. */
-  scheduled: number;
-  suppressed: number;
-  repeats: number;
-  differing: number;
-  refused: number;
-}
+export type BroadcastPlan = Pick<NewBroadcast, "canary" | "rate" | "starts_at" | "local_time">;
 
-export interface BroadcastPlan {
-  canary?: number;
-  rate?: { rows: number; per?: string };
-  starts_at?: string;
-  local_time?: { at: string; zone: string };
-}
+export type Broadcast = Omit<Schemas["Broadcast"], "audience"> & { audience?: AudienceNotes };
+export type NewBroadcast = Schemas["NewBroadcast"];
+export type AudienceColumn = Schemas["AudienceColumn"];
 
-export interface Broadcast extends BroadcastPlan {
-  id: string;
-  name: string;
-  class: string;
-  state: "draft" | "ready" | "running" | "paused" | "done" | "aborted";
-  why?: "asked" | "canary" | "cancelled" | "rows_lost" | "restored" | "left_alone" | "late";
-  /** How far a selection of stored recipients has come. */
-  selecting?: { checked: number; selected: number };
-  /** What the upload reported, until the start. */
-  audience?: AudienceNotes;
-  /** Absent before the upload, and after the broadcast has ended. */
-  rows?: number;
-  bad_rows?: number;
-  bad?: RowProblem[];
-  refused?: RowProblem[];
-  progress: BroadcastProgress;
-  by: string;
-  created_at: string;
-  ended_at?: string;
-  estimated_end?: string;
-  /** The provider whose rate limit holds back the remaining rows. */
-  rate_limited_by?: string;
-}
-
-export interface NewBroadcast extends BroadcastPlan {
-  name: string;
-  notification: Record<string, unknown>;
-}
-
-export interface AudienceColumn {
-  name: string;
-  /** `id`, or the member of `to` that the column fills. */
-  field?: string;
-  variable?: string;
-}
-
-export interface Upload extends AudienceNotes {
+export type Upload = Omit<Schemas["AudienceTaken"], "broadcast" | "consent"> & {
   broadcast: Broadcast;
-  columns?: AudienceColumn[];
-}
+  consent?: ConsentValue[];
+};
 
 export type ConsentEffect = "send" | "skip";
 
 /** One value of a column that looks like consent. */
-export interface ConsentValue {
-  column: string;
-  value: string;
-  /** Identifies the column and the value in an answer. */
-  key: string;
-  /** The first row that has it. */
-  line: number;
-  rows: number;
-  meaning: "subscribed" | "neutral" | "unsubscribed" | "bounced" | "complained" | "unknown";
-  effect: ConsentEffect;
-  /** Whether the user should be asked about it. */
-  undecided: boolean;
-}
+export type ConsentValue = Narrowed<Schemas["ConsentValue"], { effect: ConsentEffect }>;
 
 /** Selects stored recipients: all of them if it is empty. */
-export interface AudienceRule {
-  topic?: string;
-  if?: string;
-  attributes?: Record<string, string>;
-}
+export type AudienceRule = Schemas["AudienceRule"];
 
 export interface SamplePerson {
   recipient: string;
@@ -105,14 +35,7 @@ export interface SamplePerson {
 
 export type RowOption = "hidden_rows" | "conflicting_rows" | "duplicate_rows";
 
-export interface AudienceNotes {
-  consent?: ConsentValue[];
-  recipients?: AudienceRule;
-  perhaps?: { column: string; meant: string }[];
-  /** Those about the rule have the line 0. `option` is the one that would decide about the rows. */
-  warnings?: { column?: string; detail: string; line: number; rows: number; option?: RowOption }[];
-  damage?: RowProblem;
-}
+export type AudienceNotes = Partial<Narrowed<Schemas["AudienceNotes"], { consent?: ConsentValue[] }>>;
 
 /** How to read a file. Empty values are left out. */
 export type FileOptions = Record<
@@ -134,36 +57,11 @@ export const PREVIEW_COUNTS = [
   "gaps",
 ] as const;
 
-export interface DryRun extends Record<(typeof PREVIEW_COUNTS)[number], number> {
-  problems: RowProblem[];
-  sendable_ids?: string[];
-  sendable_hashes?: string[];
-  missing_variables?: string[];
-  missing_unsubscribe?: boolean;
-  unreachable_links?: boolean;
-  ids_are_recipients?: boolean;
-  sms_segments?: number;
-  gap_rows?: RowProblem[];
-  /** How long the checked rows take to send, if a rate applies. */
-  duration_ms?: number;
-  rate_limited_by?: string;
-  /** `duration_ms` is for the checked rows, on one node, if a call takes 100 ms. */
-  connection_limit?: { provider: string; concurrent_calls: number; duration_ms: number };
-  expiry_ms?: number;
-  /** The time from the start to the message's `expires_at`. */
-  deadline_ms?: number;
-  next_cursor?: string;
-}
+export type DryRun = Having<Schemas["BroadcastPreview"], "conflicting" | "gaps">;
 
 export const RESULT_COUNTS = ["sent", "waiting", "missed", "unknown", "not_wanted"] as const;
 
-export interface BroadcastResults extends Record<(typeof RESULT_COUNTS)[number], number> {
-  group: string;
-  category?: string;
-  /** The whole broadcast, if the other counts are only a part of it. */
-  totals?: { sent: number };
-  next_cursor?: string;
-}
+export type BroadcastResults = Schemas["BroadcastResults"];
 
 export interface SampleRow {
   /** `null` once the audience has been deleted. */
@@ -188,7 +86,7 @@ export interface BroadcastSetup {
 
 const pathOf = (id: string) => `/v1/broadcasts/${encodeURIComponent(id)}`;
 
-export const listBroadcasts = async () => (await get<{ data: Broadcast[] }>("/v1/broadcasts")).data;
+export const listBroadcasts = async () => (await get<Page<Broadcast>>("/v1/broadcasts")).data;
 
 export const readBroadcast = (id: string) => get<Broadcast>(pathOf(id));
 

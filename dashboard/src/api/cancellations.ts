@@ -1,22 +1,14 @@
 // Cancels everything that matches a filter. Each request does a bounded amount of work, so it can take several.
 import { request, type RequestOptions } from "./client";
+import type { Schemas } from "./schema";
 
 const COUNTS = ["cancelled", "in_flight", "out", "runs_cancelled", "runs_remaining"] as const;
 
 export type CancellationCounts = Record<(typeof COUNTS)[number], number>;
 
-interface CancellationPage extends Partial<CancellationCounts> {
-  paused_broadcasts?: string[];
-  cancelled_triggers?: string[];
-  next_cursor?: string;
-}
+type CancellationPage = Schemas["CancellationPage"];
 
-interface NewCancellation {
-  filter: object;
-  why?: string;
-  /** Whether the runs of the matching triggers end too. */
-  runs?: boolean;
-}
+type NewCancellation = Schemas["NewCancellation"];
 
 /** Returns the totals of all pages. `onpage` gets each page and the totals so far. */
 export async function cancelMatching(

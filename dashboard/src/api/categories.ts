@@ -1,27 +1,16 @@
 // The categories API.
 import { get, listUpTo, request, unlessMissing, type RequestOptions } from "./client";
-import type { Switches } from "./preferences";
+import type { Schemas } from "./schema";
 
-export interface CategoryValues {
-  class: string;
-  /** By language tag. */
-  titles: Record<string, string>;
-  defaults: Switches;
-  /** The first is the default. */
-  frequencies: string[];
-  /** `clicks` and `opens`. Defaults to what the class tracks. */
-  track?: string[];
-}
-
-export interface Category extends CategoryValues {
-  name: string;
-}
+export type CategoryValues = Schemas["NewCategory"];
+export type Tracked = Schemas["Tracked"];
+export type Category = Schemas["Category"];
 
 interface Classes {
   classes: string[];
   required_classes: string[];
   /** What each class tracks. Those that can never be tracked are absent. */
-  track: Record<string, string[]>;
+  track: Record<string, Tracked[]>;
   /** The funnel's stages that the server does not measure, whatever is tracked. */
   unmeasured: string[];
   /** The channels with a provider that confirms delivery. */

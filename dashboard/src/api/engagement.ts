@@ -1,17 +1,13 @@
 // How many messages of the selected tenant and environment reached each stage.
 import { get } from "./client";
+import type { Schemas } from "./schema";
 
-export type Stage = "sent" | "delivered" | "read" | "opened" | "clicked" | "unsubscribed";
+export type Stage = keyof Schemas["EngagementSeries"];
 /** Of the sent messages, `emails` went by email, and `readable` to an inbox or by push. */
-export type Counts = Record<Stage | "emails" | "readable", number>;
+export type Counts = Schemas["EngagementCounts"];
 export type Grouping = "workflows" | "steps" | "templates";
 
-export interface Engagement extends Record<Grouping, { name: string; totals: Counts }[]> {
-  from: string;
-  step_ms: number;
-  totals: Counts;
-  series: Record<Stage, number[]>;
-}
+export type Engagement = Schemas["Engagement"];
 
 export interface EngagementFilter {
   workflow?: string;

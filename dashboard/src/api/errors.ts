@@ -1,16 +1,9 @@
 // Failed requests.
 import { capitalize } from "../ui/format";
+import type { Schemas } from "./schema";
 
 /** One cause of a 422. `line` and `column` start at 1. */
-export interface FieldError {
-  pointer: string;
-  detail: string;
-  file?: string;
-  line?: number;
-  column?: number;
-  missing_variable?: string;
-  code?: string;
-}
+export type FieldError = Schemas["FieldProblem"];
 
 /** A failed request. It has no `status` if the server did not respond. */
 export interface ApiError extends Error {
@@ -19,11 +12,7 @@ export interface ApiError extends Error {
   errors?: FieldError[];
 }
 
-export interface Problem {
-  code?: string;
-  detail?: string;
-  errors?: FieldError[];
-}
+export type Problem = Partial<Schemas["Problem"]>;
 
 export function errorFromResponse(status: number, problem: Problem | null): ApiError {
   const { code, detail, errors } = problem ?? {};

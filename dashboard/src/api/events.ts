@@ -1,52 +1,12 @@
 // Event sources, their routes, and the events that became dead letters.
 import { get, request, type Page } from "./client";
+import type { Having, Schemas } from "./schema";
 
-export interface EventRoute {
-  name: string;
-  event_type: string;
-  condition?: string;
-  class?: string;
-  template?: string;
-  workflow?: string;
-  cancel: boolean;
-}
-
-export interface Source {
-  name: string;
-  routes: EventRoute[];
-  /** Only those that the answering node has read. */
-  unrouted_types: { event_type: string; skipped_routes: string[]; last_seen_at: string }[];
-}
-
-export interface EventMessage {
-  body?: string;
-  body_base64?: string;
-  headers: Record<string, string>;
-  subject?: string;
-  message_id?: string;
-}
-
-export interface RouteTestReport {
-  fate: string;
-  reason: string | null;
-  routes: { route: string; id: string; request: unknown }[];
-  skipped_routes: string[];
-}
-
-/** An event has the optional fields up to `event_type`. A delivery has the others. */
-export interface DeadLetter {
-  id: string;
-  reason: string;
-  since: string;
-  source?: string;
-  position?: string;
-  event_id?: string;
-  event_type?: string;
-  notification?: string;
-  state?: string;
-  class?: string;
-  channel?: string;
-}
+export type EventRoute = Schemas["EventRoute"];
+export type Source = Having<Schemas["EventSource"], "routes" | "unrouted_types">;
+export type EventMessage = Schemas["TestEvent"];
+export type RouteTestReport = Schemas["RouteTestReport"];
+export type DeadLetter = Schemas["DeadLetter"];
 
 export const listSources = () => get<Page<Source>>("/v1/sources");
 

@@ -1,17 +1,8 @@
 // The required messages of the selected tenant and environment that were not sent or did not arrive.
 import { get } from "./client";
+import type { Schemas } from "./schema";
 
-export interface MissedGroup {
-  class: string;
-  cause: string;
-  description: string;
-  count: number;
-  last_at: string;
-  /** The state of the deliveries. Absent if the messages ended before they had one. */
-  state?: string;
-  /** The latest notification, trigger or broadcast. */
-  last_id?: string;
-}
+export type MissedGroup = Schemas["MissedGroup"];
 
 /** The largest group is first. */
-export const readMissed = (range: string) => get<{ from: string; data: MissedGroup[] }>("/v1/missed", { range });
+export const readMissed = (range: string) => get<Schemas["MissedMessages"]>("/v1/missed", { range });

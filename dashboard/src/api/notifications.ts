@@ -1,85 +1,16 @@
 // Notifications and their deliveries. Addresses in them are always masked.
 import { get, request, unlessMissing, type ApiError } from "./client";
 import { firstWithRows, type Page } from "./paging";
+import type { Schemas } from "./schema";
 
-export interface TimelineEntry {
+/** The dashboard adds entries with Unix times, and the outcome `in_outbox`. */
+export type TimelineEntry = Omit<Schemas["TimelineEntry"], "at" | "outcome"> & {
   at: string | number;
-  what: string;
-  attempt?: number;
-  by?: string;
-  cap?: string;
-  deferred_for?: string;
-  fence?: number;
-  found?: boolean;
-  /** The digest that the delivery was merged into. */
-  into?: string;
-  may_have_sent?: boolean;
   outcome?: string;
-  receipt?: string;
-  resolution?: string;
-  state?: string;
-  text?: string;
-  times?: number;
-  took_ms?: number;
-  until?: string;
-  via?: string;
-  why?: string;
-  worker?: string;
-}
+};
 
-export interface Delivery {
-  id: string;
-  address: string;
-  attempts: number;
-  channel: string;
-  state: string;
-  display_state?: string;
-  /** The state and its cause, as a sentence. */
-  reason: string;
-  ended: boolean;
-  expires_at: string;
-  folded_into?: string;
-  may_have_arrived: boolean;
-  provider: string;
-  provider_ref?: string;
-  /** The first of each. They have no timeline entries. */
-  opened_at?: string;
-  clicked_at?: string;
-  unsubscribed_at?: string;
-  /** Counts up each time someone sends it again. */
-  send: number;
-  slot: string;
-  /** Absent in lists. */
-  timeline?: TimelineEntry[];
-  timeline_left_out?: number;
-}
-
-export interface Notification {
-  id: string;
-  class: string;
-  state: string;
-  display_state?: string;
-  created_at: string;
-  deliveries: Delivery[];
-  repeats: number;
-  asked_by?: string;
-  brand?: string;
-  category?: string;
-  event_id?: string;
-  /** The items of a digest. */
-  gathered?: string[];
-  group?: string;
-  /** Devices that were skipped. */
-  left_out?: { device: string; why: string }[];
-  metadata?: Record<string, unknown>;
-  recipient?: string;
-  reference?: string;
-  scope?: string;
-  template?: { name: string; version: string; locale: string };
-  traceparent?: string;
-  skipped_channels?: Record<string, string>;
-  workflow?: { name: string; run: string; step: string; skipped_channels?: Record<string, string> };
-}
+export type Delivery = Schemas["Delivery"];
+export type Notification = Schemas["Notification"];
 
 /** A rule that delays a delivery. Without `opens`, it lasts until someone lifts it. */
 export interface BlockingRule {

@@ -1,32 +1,11 @@
 // Pauses, and what they hold.
 import { get, request, type RequestOptions } from "./client";
+import type { Schemas } from "./schema";
 
-export type PauseKind = "all" | "channel" | "provider" | "class" | "template" | "group" | "key" | "workflow";
-
-export interface NewPause {
-  what: PauseKind;
-  name?: string;
-  /** Absent for all tenants. */
-  tenant?: string;
-  /** Also holds the classes that are exempt from pauses. */
-  forced?: boolean;
-  until?: string;
-  why?: string;
-}
-
-export interface Pause extends NewPause {
-  id: string;
-  since: string;
-  by: string;
-  /** The exempt classes. */
-  lets_through?: string[];
-}
-
-export interface ActivePause extends Pause {
-  held: number;
-  held_at_least: boolean;
-  unsent_rows: number;
-}
+export type PauseKind = Schemas["PausedWhat"];
+export type NewPause = Schemas["NewPause"];
+export type Pause = Schemas["Pause"];
+export type ActivePause = Schemas["HoldingPause"] & { unsent_rows: number };
 
 /** What a pause would hold. `total` is `held` plus `unsent_rows`. */
 export interface Impact {

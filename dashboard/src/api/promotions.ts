@@ -1,33 +1,11 @@
 // Copies what is published in one environment to another.
 import { request, type RequestOptions } from "./client";
+import type { Schemas } from "./schema";
 
-export interface PromotionRequest {
-  from: string;
-  to: string;
-  brands: string[];
-  /** Defaults to everything. */
-  workflows?: string[];
-}
-
-export interface PromotedItem {
-  kind: "category" | "brand" | "template" | "workflow";
-  name: string;
-}
-
-export interface Change extends PromotedItem {
-  action: "create" | "update" | "unchanged";
-  /** A unified diff. */
-  diff: string;
-}
-
-export interface Promotion {
-  /** Identifies these changes. */
-  plan: string;
-  changes: Change[];
-  only_in_target: PromotedItem[];
-  problems: string[];
-  warnings?: string[];
-}
+export type PromotionRequest = Schemas["NewPromotion"];
+export type PromotedItem = Schemas["PromotionItem"];
+export type Change = Schemas["PromotionChange"];
+export type Promotion = Schemas["Promotion"];
 
 export const previewPromotion = (body: PromotionRequest) =>
   request<Promotion>("POST", "/v1/promotions/preview", { body });

@@ -3,6 +3,7 @@ import { groupsWhere } from "../ui/channels";
 import { get, request, unlessMissing, type Page, type RequestOptions } from "./client";
 import { emptyIfInvalid } from "./notifications";
 import type { Preferences } from "./preferences";
+import type { Having, Narrowed, Schemas } from "./schema";
 
 export interface RecipientRow {
   id: string;
@@ -19,66 +20,17 @@ export interface RecipientRow {
   time_zone: string | null;
 }
 
-export interface Device {
-  id: string;
-  kind: string;
-  app?: string;
-  activity?: string;
-  push_type?: string;
-  token: string;
-  standing: string;
-  fault?: string;
-  registered_at: string;
-}
-
-export interface Destination {
-  id: string;
-  brand?: string;
-  channel: string;
-  /** URLs and email addresses are masked. */
-  address: string;
-  gone?: boolean;
-}
+export type Device = Schemas["StoredDevice"];
+export type Destination = Schemas["Destination"];
 
 export interface Addresses {
   email?: string | null;
   phone?: string | null;
 }
 
-export interface Profile extends Addresses {
-  name?: string;
-  avatar_url?: string;
-  locale?: string;
-  time_zone?: string;
-  attributes?: Record<string, string>;
-  devices: Device[];
-}
-
-export interface Suppression {
-  id: string;
-  address: string;
-  channel: string;
-  kind: string;
-  category?: string;
-  /** The workspace that it is limited to. */
-  brand?: string;
-  /** What the person has resubscribed to since. */
-  except?: { category: string; brand?: string }[];
-  note?: string;
-  /** The delivery or the API key that caused it. */
-  origin: string;
-  since: string;
-  until?: string;
-}
-
-export interface Block {
-  blocked: true;
-  since: string;
-  /** The API key or user that last set it. */
-  by: string;
-  /** Absent after an erasure. */
-  reason?: string;
-}
+export type Profile = Schemas["StoredRecipient"];
+export type Suppression = Schemas["Suppression"];
+export type Block = Narrowed<Having<Schemas["RecipientBlock"], "since" | "by">, { blocked: true }>;
 
 export interface Recipient {
   link: string;
@@ -89,7 +41,7 @@ export interface Recipient {
   /** False for an address that is no recipient's id, whose preferences nothing would read. */
   preferences_apply: boolean;
   topics: {
-    data: { topic: string; title?: string; brand?: string; subscribed: boolean; muted: boolean }[];
+    data: Schemas["RecipientTopic"][];
     has_more: boolean;
   };
   suppressions: Suppression[];

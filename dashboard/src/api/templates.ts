@@ -1,48 +1,24 @@
 // The templates API.
-import type { BrandValues } from "./brands";
 import { listUpTo, request, unlessMissing, type RequestOptions } from "./client";
+import type { Narrowed, Schemas } from "./schema";
 
 /** File contents by path. Files under `attachments/` are base64. */
 export type Files = Record<string, string>;
 export type Origin = "stored" | "folder" | "override" | "built-in";
 
-export interface TemplateSummary {
-  name: string;
-  /** Where the version that is sent now comes from. Absent if there are only drafts. */
-  origin?: Origin;
-  /** What applies while no version is published. */
-  base_origin?: Origin;
-  description: string;
-  channels: string[];
-  live?: string;
-  latest?: string;
-  updated_at?: string;
-  updated_by?: string;
-}
+/** Where the version that is sent now comes from, and what applies while no version is published. */
+type Origins = Partial<Record<"origin" | "base_origin", Origin>>;
 
-export interface Template extends TemplateSummary {
-  version: string;
-  files: Files;
-  /** The default locale is first. */
-  locales: string[];
-  lint: Finding[];
-}
-
-export interface TemplateHistory {
-  data: { version: string; author: string; created_at: string; is_live: boolean }[];
-  /** An entry without a version records that the template was unpublished. */
-  publications: { version?: string; author: string; at: string }[];
-}
+export type TemplateSummary = Narrowed<Schemas["TemplateSummary"], Origins>;
+export type Template = Narrowed<Omit<Schemas["TemplateDetail"], "lint">, Origins> & Linted;
+export type TemplateHistory = Schemas["TemplateHistory"];
 
 /** An error or a lint finding. `file` is empty and `line` is 0 if they are unknown. */
-export interface Finding {
-  level: "info" | "warning" | "error";
-  file: string;
-  line: number;
+export type Finding = Narrowed<Omit<Schemas["LintFinding"], "rule">, { level: "info" | "warning" | "error" }> & {
   column?: number;
-  message: string;
-  missing_variable?: string;
-}
+};
+
+type Linted = { lint: Finding[] };
 
 export type Place = Pick<Finding, "file" | "line" | "column">;
 
@@ -55,20 +31,9 @@ export interface FolderTemplate {
   lint: Finding[];
 }
 
-export interface Mailbox {
-  name?: string;
-  email: string;
-}
+export type Mailbox = Schemas["Mailbox"];
 
-export interface Email {
-  kind: "email";
-  from?: Mailbox;
-  reply_to: Mailbox[];
-  subject: string;
-  text: string;
-  html?: string;
-  attachments: { filename: string; content_type: string; base64: string; cid?: string }[];
-}
+export type Email = Extract<Message, { kind: "email" }>;
 
 export interface WhatsAppPayload {
   text?: string;
@@ -79,45 +44,16 @@ export interface WhatsAppPayload {
   code?: string;
 }
 
-export type Message =
-  | Email
-  | { kind: "sms" | "chat"; text: string; from?: string; blocks?: string }
-  | { kind: "push" | "inbox" | "whatsapp"; payload: string }
-  | { kind: "webhook"; body: string };
-
-export interface ChannelPreview {
-  channel: string;
-  message?: Message;
-  segments?: number;
-  error?: { message: string; file: string; line: number; missing_variable?: string };
-}
-
-export interface Preview {
-  locale: string;
-  locales: string[];
-  messages: ChannelPreview[];
-  lint: Finding[];
-}
+export type Message = Schemas["Message"];
+export type ChannelPreview = Schemas["PreviewedMessage"];
+export type Preview = Omit<Schemas["TemplatePreview"], "lint"> & Linted;
 
 /** Who a preview is for, and who caused it. The server validates the values. */
-export type SamplePeople = Partial<Record<"recipient" | "actor" | "actors", unknown>>;
+export type SamplePeople = Pick<PreviewRequest, "recipient" | "actor" | "actors">;
 
-export interface PreviewRequest extends SamplePeople {
-  /** Defaults to the version that is sent now. */
-  files?: Files;
-  locale?: string;
-  /** A stored brand's id, or unsaved values. */
-  brand?: string | BrandValues;
-}
-
-export interface Publication {
-  version: string;
-  /** The live version that the user saw, or null for none. */
-  expected: string | null;
-  dry_run?: boolean;
-}
-
-export type PublicationFindings = { warnings: { message: string }[]; lint?: Finding[] };
+export type PreviewRequest = Schemas["NewTemplatePreview"];
+export type Publication = Schemas["NewPublication"] & { expected: string | null };
+export type PublicationFindings = Omit<Schemas["PublishedTemplate"], "lint"> & Partial<Linted>;
 
 const pathOf = (name: string) => `/v1/templates/${encodeURIComponent(name)}`;
 
@@ -138,8 +74,8 @@ export async function hasDraft({ name, latest, live }: TemplateSummary): Promise
   return !(await readHistory(name))?.publications.some(({ version }) => version === latest);
 }
 
-export const saveTemplate = (name: string, body: { files: Files; expected: string | null }, options: RequestOptions) =>
-  request<{ version: string }>("PUT", pathOf(name), { ...options, body });
+export const saveTemplate = (name: string, body: Required<Schemas["NewTemplate"]>, options: RequestOptions) =>
+  request<Schemas["SavedTemplate"]>("PUT", pathOf(name), { ...options, body });
 
 export const publishTemplate = (name: string, body: Publication, options: RequestOptions) =>
   request<PublicationFindings>("POST", `${pathOf(name)}/publish`, { ...options, body });
@@ -153,5 +89,8 @@ export const purgeTemplate = (name: string, options: RequestOptions) =>
 export const previewTemplate = (name: string, body: PreviewRequest, options?: RequestOptions) =>
   request<Preview>("POST", `${pathOf(name)}/preview`, { ...options, body });
 
-export const sendTestEmail = (name: string, body: PreviewRequest & { to?: string }, options: RequestOptions) =>
-  request<{ id: string }>("POST", `${pathOf(name)}/test`, { ...options, body });
+export const sendTestEmail = (
+  name: string,
+  body: PreviewRequest & Pick<Schemas["NewTemplateTest"], "to">,
+  options: RequestOptions,
+) => request<Schemas["TemplateTest"]>("POST", `${pathOf(name)}/test`, { ...options, body });

@@ -3,6 +3,7 @@
   import Pause from "@lucide/svelte/icons/pause";
   import Play from "@lucide/svelte/icons/play";
   import { pagesOf, request } from "../api/client";
+  import type { Schemas } from "../api/schema";
   import { link } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import Badge from "../ui/Badge.svelte";
@@ -14,22 +15,7 @@
   import Time from "../ui/Time.svelte";
   import { ACTIONS_COLUMN } from "../ui/types";
 
-  interface Schedule {
-    name: string;
-    state: "active" | "paused" | "over";
-    cron: string;
-    time_zone: string;
-    notification: { class?: string; category?: string; template?: string; topic?: string; workflow?: string };
-    next_runs: { at: string }[];
-    missed_runs: number;
-    last_run?: {
-      at: string;
-      outcome: "accepted" | "refused";
-      notification?: { id: string };
-      trigger?: string;
-      errors?: { pointer: string; detail: string }[];
-    };
-  }
+  type Schedule = Schemas["Schedule"];
 
   function describe({ workflow, template, topic, category, class: className }: Schedule["notification"]): string {
     if (workflow) return `Workflow ${workflow}`;

@@ -1,25 +1,26 @@
 <!-- What a category tracks. It follows its class until a box is changed. -->
 <script lang="ts">
+  import type { Tracked } from "../api/categories";
   import Button from "../ui/Button.svelte";
   import Checkbox from "../ui/Checkbox.svelte";
   import Fieldset from "../ui/Fieldset.svelte";
 
   interface Props {
-    track?: string[];
+    track?: Tracked[];
     /** Absent if the class can never be tracked. */
-    ofClass?: string[];
+    ofClass?: Tracked[];
     error?: string;
   }
   let { track = $bindable(), ofClass, error }: Props = $props();
 
-  const KINDS = ["clicks", "opens"];
+  const KINDS: Tracked[] = ["clicks", "opens"];
   const effective = $derived(track ?? ofClass ?? []);
 
   $effect(() => {
     if (!ofClass) track = undefined;
   });
 
-  const toggle = (toggled: string, isOn: boolean) =>
+  const toggle = (toggled: Tracked, isOn: boolean) =>
     (track = KINDS.filter((kind) => (kind === toggled ? isOn : effective.includes(kind))));
 </script>
 

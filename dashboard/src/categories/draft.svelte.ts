@@ -1,8 +1,8 @@
 // A category that is open in the dialog.
-import { readCategory, saveCategory, type Category } from "../api/categories";
+import { readCategory, saveCategory, type Category, type Tracked } from "../api/categories";
 import type { RequestOptions } from "../api/client";
 import { errorFromResponse } from "../api/errors";
-import type { Switches } from "../api/preferences";
+import type { Frequency, Switches } from "../api/preferences";
 
 const invalid = (pointer: string, detail: string) => errorFromResponse(422, { errors: [{ pointer, detail }] });
 
@@ -13,9 +13,9 @@ export class CategoryDraft {
   titles: { language: string; text: string }[];
   defaults: Switches;
   /** The first is the default. */
-  frequencies: string[];
+  frequencies: Frequency[];
   /** Unset while it follows the class. */
-  track: string[] | undefined;
+  track: Tracked[] | undefined;
 
   constructor(stored?: Category) {
     this.stored = stored;
@@ -27,16 +27,16 @@ export class CategoryDraft {
     this.track = $state.raw(stored?.track);
   }
 
-  offer(frequency: string, isOffered: boolean): void {
+  offer(frequency: Frequency, isOffered: boolean): void {
     const others = this.frequencies.filter((other) => other !== frequency);
     this.frequencies = isOffered ? [...others, frequency] : others;
   }
 
-  get defaultFrequency(): string {
+  get defaultFrequency(): Frequency {
     return this.frequencies[0] ?? "instant";
   }
 
-  set defaultFrequency(frequency: string) {
+  set defaultFrequency(frequency: Frequency) {
     this.frequencies = [frequency, ...this.frequencies.filter((other) => other !== frequency)];
   }
 

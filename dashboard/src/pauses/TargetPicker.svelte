@@ -2,6 +2,7 @@
 <script lang="ts">
   import { get, listUpTo } from "../api/client";
   import type { PauseKind } from "../api/pauses";
+  import type { Schemas } from "../api/schema";
   import { router } from "../shell/router.svelte";
   import { can } from "../shell/session.svelte";
   import Field from "../ui/Field.svelte";
@@ -22,10 +23,12 @@
   async function suggest(what: PauseKind): Promise<Suggestion[]> {
     const list = <T,>(path: string) => listUpTo<T>(path, MAX_SUGGESTIONS);
     if (what === "template" || what === "workflow") {
-      return (await list<{ name: string }>(`/v1/${what}s`)).map(({ name }) => ({ value: name }));
+      return (await list<Schemas["TemplateSummary" | "WorkflowView"]>(`/v1/${what}s`)).map(({ name }) => ({
+        value: name,
+      }));
     }
     if (what === "key" && can("administer")) {
-      const keys = await list<{ id: string; name?: string; tenant: string }>("/v1/keys");
+      const keys = await list<Schemas["ApiKey"]>("/v1/keys");
       return keys.filter(({ tenant }) => tenant === router.tenant).map(({ id, name }) => ({ value: id, label: name }));
     }
     if (what !== "class" && what !== "channel" && what !== "provider") return [];

@@ -1,6 +1,7 @@
 <script lang="ts">
   import Webhook from "@lucide/svelte/icons/webhook";
   import { pagesOf, post } from "../api/client";
+  import type { Schemas } from "../api/schema";
   import { link, router } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import Badge from "../ui/Badge.svelte";
@@ -11,13 +12,7 @@
   import Time from "../ui/Time.svelte";
   import { ACTIONS_COLUMN } from "../ui/types";
 
-  interface Endpoint {
-    id: string;
-    address: string;
-    failing_since?: string;
-    /** Why it is disabled. */
-    disabled?: string;
-  }
+  type Endpoint = Schemas["Endpoint"];
 </script>
 
 <PageHeader description="The endpoints that {router.owner} sends webhooks to." />

@@ -60,7 +60,12 @@
     {/each}
   </dl>
 </Card>
-<ProfileDialog bind:this={dialog} {id} profile={{ ...profile, email, phone }} onsaved={() => (revealed = undefined)} />
+<ProfileDialog
+  bind:this={dialog}
+  {id}
+  profile={{ ...profile, email: email ?? undefined, phone: phone ?? undefined }}
+  onsaved={() => (revealed = undefined)}
+/>
 
 <style>
   dl {

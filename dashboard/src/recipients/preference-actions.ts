@@ -1,5 +1,12 @@
 // The changes that support staff can make to a person's preferences.
-import { resubscribe, updatePreferences, type Preference, type Preferences } from "../api/preferences";
+import {
+  FREQUENCIES,
+  resubscribe,
+  updatePreferences,
+  type Consent,
+  type Preference,
+  type Preferences,
+} from "../api/preferences";
 import { groupsIn, settingOf } from "../categories/switches";
 import { channelLabel } from "../ui/channels";
 import type { Action, ActionField } from "../ui/confirm.svelte";
@@ -59,7 +66,10 @@ export function changePreference(preferences: Preferences, preference: Preferenc
         : changesForClass(preferences, preference, settings);
       const changes = {
         ...(changed.length ? channelChanges : {}),
-        frequency: frequency === ownFrequency ? undefined : { [category]: frequency === "inherit" ? null : frequency },
+        frequency:
+          frequency === ownFrequency
+            ? undefined
+            : { [category]: FREQUENCIES.find((known) => known === frequency) ?? null },
       };
       await updatePreferences(preferences, changes, confirmation);
       return "The preference is saved.";
@@ -70,7 +80,7 @@ export function changePreference(preferences: Preferences, preference: Preferenc
 export const undoUnsubscribe = (
   preferences: Preferences,
   { category, title }: Preference,
-  channel: string,
+  channel: Consent["channel"],
 ): Action => ({
   label: "Resubscribe",
   title: `Resubscribe to ${title}?`,
@@ -95,7 +105,8 @@ export function setQuietHours(preferences: Preferences): Action {
         optional: true,
       },
     ],
-    run: (confirmation, quiet_hours) => updatePreferences(preferences, { quiet_hours }, confirmation),
+    run: (confirmation, hours) =>
+      updatePreferences(preferences, { quiet_hours: { start, end, ...hours } }, confirmation),
   };
 }
 

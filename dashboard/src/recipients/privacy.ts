@@ -1,26 +1,12 @@
 // Exporting and erasing one person's data. Each request does a bounded amount of work, so both take several.
 import { request } from "../api/client";
+import type { Schemas } from "../api/schema";
 import type { Action } from "../ui/confirm.svelte";
 import { plural } from "../ui/format";
 
-export interface Erasure {
-  done: boolean;
-  in_flight: number;
-  notifications: number;
-  cancelled: number;
-  profiles: number;
-  devices: number;
-  replies?: number;
-  suppressions_kept: number;
-  /** What was kept because it may belong to someone else. */
-  left: string[];
-  out_of_reach: string[];
-}
+export type Erasure = Schemas["Erasure"];
 
-interface ExportPage extends Record<string, unknown> {
-  notifications: unknown[];
-  next_cursor?: string;
-}
+type ExportPage = Schemas["ExportPage"];
 
 const IN_FLIGHT_WAIT_MS = 1000;
 

@@ -1,23 +1,9 @@
 // A new API key with its secret, which is kept in memory until the user has seen it.
+import type { Schemas } from "../api/schema";
 
-export interface KeyLimits {
-  classes?: string[];
-  templates?: string[];
-}
+export type KeyLimits = Schemas["KeyLimits"];
 
-export interface ApiKey {
-  id: string;
-  name?: string;
-  tenant: string;
-  environment: string;
-  can: string[];
-  /** Present for a restricted key. */
-  only?: KeyLimits;
-  created_at: string;
-  expires_at?: string;
-  last_used_at?: string;
-  revoked_at?: string;
-}
+export type ApiKey = Schemas["ApiKey"];
 
 interface CreatedKey {
   secret: string;

@@ -1,6 +1,7 @@
 <!-- A trigger's status, who was left out, and its runs. -->
 <script lang="ts">
   import { request } from "../api/client";
+  import type { Schemas } from "../api/schema";
   import { listTriggerRuns, readTrigger, testedWorkflow, type Trigger } from "../api/workflows";
   import { link, router, withQuery } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
@@ -41,7 +42,7 @@
 
   async function reveal(confirmation: Confirmation): Promise<string> {
     const path = `/v1/triggers/${id}/data`;
-    const { data, data_withheld } = await request<{ data: unknown; data_withheld?: true }>("GET", path, confirmation);
+    const { data, data_withheld } = await request<Schemas["TriggerData"]>("GET", path, confirmation);
     if (data_withheld)
       throw new Error("The data is never shown, because the workflow sends a code or keeps no content.");
     revealedData = JSON.stringify(data, null, 2);

@@ -2,19 +2,12 @@
 import { get, request, type Page } from "../../api/client";
 import { searchNotifications, type Notification } from "../../api/notifications";
 import { findSuppressions, readRecipient } from "../../api/recipients";
+import type { Schemas } from "../../api/schema";
 
 /** Whose codes, and for what. */
-export interface CodeHolder {
-  recipient: string;
-  purpose: string;
-}
+export type CodeHolder = Schemas["CodeHolder"];
 
-export interface CodeStatus {
-  valid_until?: string;
-  tries_left: number;
-  locked_until?: string;
-  capped_until?: string;
-}
+export type CodeStatus = Schemas["CodeStatus"];
 
 /** The person's latest SMS, and how other SMS through the same provider to similar numbers have fared. */
 export interface SmsReport {

@@ -1,25 +1,23 @@
 <!-- Shows a dead event's message to an admin, who gives a reason for the audit log. -->
 <script lang="ts">
   import { request } from "../../api/client";
-  import type { DeadLetter, EventMessage } from "../../api/events";
+  import type { DeadLetter } from "../../api/events";
   import ActionButton from "../../ui/ActionButton.svelte";
   import Button from "../../ui/Button.svelte";
   import type { Confirmation } from "../../ui/confirm.svelte";
   import Modal from "../../ui/Modal.svelte";
 
-  type StoredEvent = EventMessage & { attributes: Record<string, string> };
-
   let { letter }: { letter: DeadLetter } = $props();
 
-  let event = $state.raw<StoredEvent>();
+  let event = $state.raw<DeadLetter["event"]>();
 
   async function read(confirmation: Confirmation): Promise<string> {
-    ({ event } = await request<{ event?: StoredEvent }>("GET", `/v1/dead-letters/${letter.id}`, confirmation));
+    ({ event } = await request<DeadLetter>("GET", `/v1/dead-letters/${letter.id}`, confirmation));
     if (!event) throw new Error("This event is not stored, because it is larger than 1 MiB or has expired.");
     return "";
   }
 
-  const lines = (values: Record<string, string>) =>
+  const lines = (values: Record<string, string> = {}) =>
     Object.entries(values)
       .map(([name, value]) => `${name}: ${value}`)
       .join("\n");

@@ -1,22 +1,9 @@
 // Redrives, which replay dead letters in bulk.
 import { request } from "../../api/client";
+import type { Schemas } from "../../api/schema";
 import type { Action, ActionField } from "../../ui/confirm.svelte";
 
-export interface Redrive {
-  id: string;
-  state: string;
-  by: string;
-  created_at: string;
-  asked: { kind?: string; canary?: number };
-  /** The dead letters that matched, and those of them that the redrive includes. */
-  found: number;
-  frozen: number;
-  /** The number of dead letters for each expected result. */
-  preview: Record<string, number>;
-  redriven: number;
-  already: number;
-  left: number;
-}
+export type Redrive = Schemas["Redrive"];
 
 export const isFinished = ({ state }: Redrive): boolean => state === "done" || state === "aborted";
 

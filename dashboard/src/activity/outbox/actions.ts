@@ -1,5 +1,6 @@
 // What an operator can do with the test outbox.
 import { request } from "../../api/client";
+import type { Schemas } from "../../api/schema";
 import type { Action } from "../../ui/confirm.svelte";
 import { plural } from "../../ui/format";
 
@@ -10,7 +11,7 @@ const FAULTS = [
 ] as const;
 
 /** How many of the next calls have each fault. */
-export type Faults = Record<(typeof FAULTS)[number][0], number> & { misbehave_allowed: boolean };
+export type Faults = Schemas["Misbehaving"];
 
 export const countFaults = (faults: Faults): number => FAULTS.reduce((total, [name]) => total + faults[name], 0);
 
@@ -30,7 +31,7 @@ export const emptyOutbox = (owner: string, onemptied: () => void): Action => ({
   description: `Deletes all messages in the outbox of ${owner}. Their notifications stay in Activity.`,
   danger: true,
   async run(confirmation) {
-    const { deleted } = await request<{ deleted: number }>("DELETE", "/v1/outbox", confirmation);
+    const { deleted } = await request<Schemas["Cleared"]>("DELETE", "/v1/outbox", confirmation);
     onemptied();
     return `${plural(deleted, "message")} deleted.`;
   },

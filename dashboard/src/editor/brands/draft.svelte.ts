@@ -27,7 +27,7 @@ function toForm(brand?: Brand): Form {
   return Object.fromEntries(FIELDS.map((field) => [field, textOf(field)])) as Form;
 }
 
-function parseData(text: string): { data?: unknown; error?: string } {
+function parseData(text: string): { data?: BrandValues["data"]; error?: string } {
   try {
     return text.trim() ? { data: JSON.parse(text) } : {};
   } catch (error) {

@@ -68,7 +68,7 @@
         {/each}
       {:else if "text" in message}
         <div class="device">
-          {#if message.from}<small class="sender">{message.from}</small>{/if}
+          {#if message.kind === "sms" && message.from}<small class="sender">{message.from}</small>{/if}
           <p class="bubble">{message.text}</p>
         </div>
         {#if first?.segments}

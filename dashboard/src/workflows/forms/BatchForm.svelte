@@ -30,10 +30,8 @@
   const setWindows = (windows: object) => copy.set({ "batch.window": undefined, "batch.windows": windows });
 
   function onchange(mode: string) {
-    if (mode)
-      setWindows(
-        Object.fromEntries(mode.split(",").map((name) => [name, batch.windows?.[name] ?? DEFAULT_WINDOWS[name]])),
-      );
+    const windows: Record<string, string> = { ...DEFAULT_WINDOWS, ...batch.windows };
+    if (mode) setWindows(Object.fromEntries(mode.split(",").map((name) => [name, windows[name]])));
     else copy.set({ "batch.window": batch.windows?.daily ?? batch.windows?.weekly, "batch.windows": undefined });
   }
 </script>

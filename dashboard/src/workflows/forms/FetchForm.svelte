@@ -1,5 +1,6 @@
 <script lang="ts">
   import { listUpTo } from "../../api/client";
+  import type { Schemas } from "../../api/schema";
   import { Resource } from "../../ui/resource.svelte";
   import type { WorkingCopy } from "../editor/working-copy.svelte";
   import ChoiceField from "../fields/ChoiceField.svelte";
@@ -14,7 +15,7 @@
   ];
   const MAX_SUGGESTIONS = 100;
 
-  const endpoints = new Resource(() => listUpTo<{ id: string }>("/v1/endpoints", MAX_SUGGESTIONS));
+  const endpoints = new Resource(() => listUpTo<Schemas["Endpoint"]>("/v1/endpoints", MAX_SUGGESTIONS));
   const endpoint = $derived(copy.optional("fetch.endpoint"));
   const method = $derived(copy.required("fetch.method"));
   const onError = $derived(copy.required("fetch.on_error"));

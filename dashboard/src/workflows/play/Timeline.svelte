@@ -22,7 +22,7 @@
   const selected = $derived(played.messages[selectedIndex] ?? played.messages[0]);
 
   $effect(() => {
-    previewer.preview = { locale: "", locales: [], lint: [], messages: selected?.previews ?? [] };
+    previewer.preview = { version: "", locale: "", locales: [], lint: [], messages: selected?.previews ?? [] };
   });
 
   function titleOf({ previews, template }: PlayedMessage): string {
