@@ -109,7 +109,7 @@ async fn a_disabled_category_is_suppressed_on_accept_and_others_are_queued() {
         assert_eq!(send_and_get_states(&app, key, &body).await, ["queued"], "{key}");
     }
     // A duplicate gets the same response as the first request.
-    put(&app, ANN_PATH, &json!({})).await;
+    put(&app, ANN_PATH, &json!({"categories": {"marketing": {"email": true}}})).await;
     assert_eq!(app.send("a", &email_request("marketing", "ann")).await.json(), suppressed_notification);
     assert_eq!(send_and_get_states(&app, "f", &email_request("marketing", "ann")).await, ["queued"]);
 }

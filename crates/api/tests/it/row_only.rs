@@ -90,7 +90,7 @@ async fn a_put_lifts_no_opt_out_by_leaving_it_out() {
     let off = json!({"email": false});
     let stored = json!({
         "every": {"sms": false, "chat": true},
-        "categories": {"mentions": off, "digest": off, "comments": {"email": true}},
+        "categories": {"mentions": off, "transactional": off, "comments": {"email": true}},
         "row_only": {"receipt": off},
         "quiet_hours": {"start": "22:00", "end": "07:00"},
     });
@@ -105,7 +105,7 @@ async fn a_put_lifts_no_opt_out_by_leaving_it_out() {
             opt_outs.as_object_mut().unwrap().remove("comments").unwrap();
             assert_eq!([&after["every"], &after["categories"]], [&json!({"sms": false}), &opt_outs], "{route} {body}");
             assert_eq!([&after["row_only"], &after["quiet_hours"]], [&before["row_only"], &before["quiet_hours"]]);
-            for name in ["mentions", "digest", "receipt"] {
+            for name in ["mentions", "transactional", "receipt"] {
                 assert_eq!(effective(&after, name)["channels"]["email"], false, "{route} {body} {name}");
             }
         }
