@@ -393,8 +393,8 @@ export interface paths {
         get?: never;
         /**
          * Upload an audience
-         * @description Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx workbook, JSON
-         *     lines, a JSON array, or one address per line. It replaces the current audience once the upload is complete; until
+         * @description Upload a file of up to millions of rows: delimited text, an .xlsx workbook, JSON lines,
+         *     a JSON array, or one address per line. It replaces the current audience once the upload is complete; until
          *     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be parsed are skipped
          *     and reported by line number. So are rows that have opted out, or whose consent is not understood: `consent` lists
          *     each value of the columns that look like consent, with its effect.
@@ -1265,27 +1265,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/v1/inbox/{recipient}/token": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Create an inbox token
-         * @description For API keys only. With the token, a browser or app can read, stream and change this one inbox until the token
-         *     expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
-         */
-        post: operations["inbox_token"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/v1/keys": {
         parameters: {
             query?: never;
@@ -1595,16 +1574,15 @@ export interface paths {
         get: operations["preferences"];
         /**
          * Set a recipient's preferences
-         * @description Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if they are
+         * @description Replaces the stored opt-ins. Deliveries that are turned off end as `suppressed`: immediately if they are
          *     accepted from now on, or when they are next due if they were accepted earlier. The recipient does not have to be
          *     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
          *
-         *     An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also keeps the settings
-         *     of the stored categories that it omits. Without `row_only`, an entry of `categories` that is repeated unchanged stays
-         *     row-only if it was.
+         *     An opt-out that the request omits is kept. To lift one, set it to `true` or list it in `unset`. To start afresh,
+         *     delete the preferences first. An omitted `frequency` or `quiet_hours` is kept too. Without `row_only`, an entry of
+         *     `categories` that is repeated unchanged stays row-only if it was.
          *
-         *     The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored, and it removes the
-         *     stored `quiet_hours` if it has none.
+         *     The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored.
          */
         put: operations["put_preferences"];
         post?: never;
@@ -1622,11 +1600,6 @@ export interface paths {
          *
          *     A class's setting under `categories` covers its categories. A screen uses `row_only` for its switches, and
          *     `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns the class off.
-         *
-         *     A token's request with neither field is read as one from a screen of version 0.4. Channels under `categories` then
-         *     count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers its categories,
-         *     unless the class has messages of its own and the channel is in its `channels_in_use`. Send `"row_only": {}` to have
-         *     the request read like any other.
          */
         patch: operations["update_preferences"];
         trace?: never;
@@ -2654,27 +2627,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/v1/store/upgrade": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Upgrade the store's format
-         * @description Gives the store the newest format, which ends rollback to releases that lack it. The response is 409 while an older
-         *     node runs or `store.keep_rollback` is set. Idempotent. Requires an operator key.
-         */
-        post: operations["upgrade_store"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/v1/suppressions": {
         parameters: {
             query?: never;
@@ -3490,7 +3442,7 @@ export interface components {
              * @description Whether the key can manage the keys of every tenant. True for the first key and for the operator key from the
              *     environment.
              */
-            operator?: boolean;
+            operator: boolean;
             /** Format: date-time */
             revoked_at?: string;
             tenant: string;
@@ -3498,7 +3450,7 @@ export interface components {
         /** @description Keys, oldest first. */
         ApiKeyList: {
             data: components["schemas"]["ApiKey"][];
-            has_more?: boolean;
+            has_more: boolean;
             /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
@@ -3551,7 +3503,7 @@ export interface components {
             columns?: components["schemas"]["AudienceColumn"][];
             /** @description The values of the file's columns that look like consent. */
             consent?: components["schemas"]["ConsentValue"][];
-            /** @description The first sign of damaged encoding or quoting. Other rows may be wrong too, so check the file before starting. */
+            /** @description The first sign of damaged quoting. Other rows may be wrong too, so check the file before starting. */
             damage?: components["schemas"]["RowProblem"];
             /** @description Columns that are used as template data. */
             filling: string[];
@@ -3702,6 +3654,7 @@ export interface components {
         BrandPage: {
             data: components["schemas"]["Brand"][];
             has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description The current state of a broadcast. */
@@ -3812,7 +3765,7 @@ export interface components {
              * Format: int64
              * @description Those of `repeats` whose values differ from the earlier row's. They would be reported as not sent.
              */
-            conflicting?: number;
+            conflicting: number;
             /** @description The provider whose `connections` limit this page most. Absent for the outbox and the inbox. */
             connection_limit?: components["schemas"]["ConnectionLimit"];
             /**
@@ -3836,7 +3789,7 @@ export interface components {
              * Format: int64
              * @description `sendable` rows whose message would show a gap, because the template prints an empty cell without a fallback.
              */
-            gaps?: number;
+            gaps: number;
             has_more: boolean;
             /** @description True if the column `id` holds the ids of stored recipients, whom the rows do not name. Only on the first page. */
             ids_are_recipients?: boolean;
@@ -3846,7 +3799,7 @@ export interface components {
             missing_unsubscribe?: boolean;
             /** @description The template variables for whose absence the rows in `problems` were refused. */
             missing_variables?: string[];
-            /** @description Cursor for the next page. Present if `has_more` is true. */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
             /**
              * Format: int64
@@ -3994,7 +3947,7 @@ export interface components {
             /** @description Deliveries that were cancelled and will not be sent. */
             cancelled: string[];
             /** @description Of `ended`, the failed, parked and expired deliveries. No redrive will send them. */
-            dead_letters?: string[];
+            dead_letters: string[];
             /** @description Deliveries that had already ended. */
             ended: string[];
             /** @description Deliveries that are being sent at this moment; no further attempt follows. */
@@ -4021,7 +3974,7 @@ export interface components {
              * Format: int32
              * @description Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
              */
-            dead_letters?: number;
+            dead_letters: number;
             /** @description Echoes the request. If true, nothing was changed. */
             dry_run: boolean;
             /**
@@ -4037,10 +3990,7 @@ export interface components {
              * @description Deliveries that are being sent right now. No further attempt follows.
              */
             in_flight: number;
-            /**
-             * @description Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty and still be followed by
-             *     more.
-             */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
             /** @description Number of notifications on this page that matched the filter. */
             notifications: number;
@@ -4325,7 +4275,7 @@ export interface components {
             body: string;
             body_base64?: string;
             /** @description Up to 8 KiB of headers. The longest are left out. */
-            headers?: {
+            headers: {
                 [key: string]: string;
             };
             message_id?: string;
@@ -4362,6 +4312,7 @@ export interface components {
         DeadLetterPage: {
             data: components["schemas"]["DeadLetter"][];
             has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description A provider's report that a device token is invalid. */
@@ -4394,7 +4345,7 @@ export interface components {
         DeadTokens: {
             data: components["schemas"]["DeadToken"][];
             has_more: boolean;
-            /** @description Send this as `cursor` to continue. Present if `has_more` is true. */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description A delivery and its current state. */
@@ -4641,7 +4592,7 @@ export interface components {
             frequencies: components["schemas"]["Frequency"][];
             frequency: components["schemas"]["Frequency"];
             /** @description Whether a settings page should list it: false for a class that the tenant does not send without a category. */
-            in_use?: boolean;
+            in_use: boolean;
             receives: {
                 apns?: boolean;
                 chat?: boolean;
@@ -4728,6 +4679,7 @@ export interface components {
         EndpointPage: {
             data: components["schemas"]["Endpoint"][];
             has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description An endpoint, including the details that only its owner may see. */
@@ -4877,7 +4829,7 @@ export interface components {
              * Format: int32
              * @description Replies that a sink had yet to confirm.
              */
-            replies?: number;
+            replies: number;
             /** Format: int32 */
             schedules: number;
             /**
@@ -4908,17 +4860,17 @@ export interface components {
             lag?: number;
             name: string;
             /** @description The number of events with each outcome, such as `accepted` or `unrouted`, that this node has read since it started. */
-            outcomes?: {
+            outcomes: {
                 [key: string]: number;
             };
             paused_by?: string;
             /** Format: date-time */
             paused_since?: string;
             /** @description The routes that apply to this source. */
-            routes?: components["schemas"]["EventRoute"][];
+            routes: components["schemas"]["EventRoute"][];
             trouble?: string;
             /** @description The latest 20 types for which this node found no route, newest first. */
-            unrouted_types?: components["schemas"]["UnroutedType"][];
+            unrouted_types: components["schemas"]["UnroutedType"][];
         };
         EventSourceList: {
             data: components["schemas"]["EventSource"][];
@@ -4944,10 +4896,7 @@ export interface components {
             has_more: boolean;
             /** @description Newest first, up to 200 per page. */
             inbox: components["schemas"]["InboxMessage"][];
-            /**
-             * @description Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty and still be followed by
-             *     more.
-             */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
             notifications: components["schemas"]["ExportedNotification"][];
             preferences?: Record<string, any>;
@@ -5028,8 +4977,9 @@ export interface components {
         };
         FieldProblem: {
             /**
-             * @description `header_not_found` if no row of an uploaded table names a known column, or `no_provider` if a channel has
-             *     no provider and `outbox.fallback` is false. More codes may be added.
+             * @description `header_not_found` if no row of an uploaded table names a known column, `invalid_encoding` if it has bytes that
+             *     are not valid in its encoding, or `no_provider` if a channel has no provider
+             *     and `outbox.fallback` is false. More codes may be added.
              */
             code?: string;
             /** @description The 1-based column in `line`; 0 if unknown. */
@@ -5369,7 +5319,7 @@ export interface components {
             /** @description `default` for a message without a brand. Absent if the brand is unknown, as for messages from version 0.2. */
             brand?: string;
             /** @description The message's category, or else its class. */
-            category?: string;
+            category: string;
             class: string;
             /** @description The ids of the completed `content.actions`. Absent if there are none. */
             completed_actions?: string[];
@@ -5394,6 +5344,7 @@ export interface components {
             has_more: boolean;
             /** @description Pass this as `Last-Event-ID` to the stream to receive every change after this page. */
             last_event_id: string;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
             /** @description Number of unread messages that match `brand`, `app`, `class` and `category`, without snoozed ones. */
             unread: number;
@@ -5408,14 +5359,6 @@ export interface components {
         };
         /** @enum {string} */
         InboxState: "unread" | "read" | "archived";
-        InboxToken: {
-            brand?: string;
-            /** Format: date-time */
-            expires_at: string;
-            recipient: string;
-            /** @description Send it as `Authorization: Bearer`, never in a URL. */
-            token: string;
-        };
         /** @description Changes to a profile. Omitted fields and attributes stay, and `null` removes one. */
         InlineRecipient: {
             /**
@@ -5583,14 +5526,14 @@ export interface components {
             /** @enum {string} */
             kind: "chat";
             text: string;
-            /**
-             * @description A WhatsApp message, as JSON text in the format of `content.whatsapp`. `text` is then its free text, or the
-             *     values of its template, one on each line.
-             */
-            whatsapp?: string;
         } | {
             /** @enum {string} */
             kind: "inbox";
+            payload: string;
+        } | {
+            /** @enum {string} */
+            kind: "whatsapp";
+            /** @description JSON text in the format of `content.whatsapp`. */
             payload: string;
         };
         /** @description Fault injection: how many of the outbox's next calls fail in each way. 0 turns a fault off. */
@@ -5872,15 +5815,6 @@ export interface components {
             /** @description The `next_cursor` of the previous call. */
             cursor?: string;
             recipient?: string;
-        };
-        NewInboxToken: {
-            /** @description Limits the token to this brand's data, and to inbox messages without a brand. */
-            brand?: string;
-            /**
-             * @description The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
-             * @example 15m
-             */
-            lasts?: string;
         };
         /** @description A key to create. Omitted fields, except `can`, default to those of the calling key. */
         NewKey: {
@@ -6542,7 +6476,7 @@ export interface components {
         NotificationList: {
             data: components["schemas"]["Notification"][];
             has_more: boolean;
-            /** @description Send as `cursor` to get the next page. Present when `has_more` is true. */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         OutboxMessage: {
@@ -7075,7 +7009,7 @@ export interface components {
         RecipientTopicList: {
             data: components["schemas"]["RecipientTopic"][];
             has_more: boolean;
-            /** @description Send this as `cursor` to continue. Present if `has_more` is true, which it can be after a short or empty page. */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description An audience of stored recipients. */
@@ -7129,8 +7063,6 @@ export interface components {
             delete_unreadable?: string;
             /** @description Only count the records that need each key. */
             dry_run?: boolean;
-            /** @description Store template snapshots unencrypted, as versions before 0.3 need. */
-            unencrypted_snapshots?: boolean;
         };
         /** @description What one call found, and how much of it the call then changed. */
         Reencrypted: {
@@ -7174,6 +7106,7 @@ export interface components {
         };
         Replayed: {
             has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
             /** @description Number of deliveries that this call requeued. */
             replayed: number;
@@ -7305,7 +7238,7 @@ export interface components {
             sms?: boolean;
             /**
              * @description The class's categories that an opt-out does not cover. Any other, such as one created later, inherits it.
-             *     Defaults to the class's current categories. Not allowed in a `PATCH`.
+             *     Defaults to those of the stored opt-out, or else the class's current categories. Not allowed in a `PATCH`.
              */
             unaffected?: string[];
             web_push?: boolean;
@@ -7461,6 +7394,7 @@ export interface components {
         SchedulePage: {
             data: components["schemas"]["Schedule"][];
             has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /**
@@ -7792,13 +7726,6 @@ export interface components {
             /** @description The current version's steps in order, followed by steps that only the runs of other versions have. */
             data: components["schemas"]["StepCounts"][];
         };
-        StoreUpgraded: {
-            /**
-             * @description The store's format, named after the oldest release that can open it.
-             * @example 0.4
-             */
-            format: string;
-        };
         /** @description A stored device. */
         StoredDevice: {
             /** @description The Live Activity whose token this is. */
@@ -7856,8 +7783,8 @@ export interface components {
             };
             quiet_hours?: components["schemas"]["QuietHours"];
             recipient: string;
-            /** @description The settings in `categories` that apply to their own row only. Absent before version 0.5. */
-            row_only?: {
+            /** @description The settings in `categories` that apply to their own row only. */
+            row_only: {
                 [key: string]: components["schemas"]["RowOnly"];
             };
             /** @description The workspaces in which the recipient has settings. Not shown to a token with a brand. */
@@ -7906,7 +7833,7 @@ export interface components {
         SubscriberList: {
             data: components["schemas"]["Subscriber"][];
             has_more: boolean;
-            /** @description Send this as `cursor` to continue. Present if `has_more` is true, which it can be after a short page. */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description What this request changed. A repeated request changes nothing and reports zero. */
@@ -8034,7 +7961,7 @@ export interface components {
             data: components["schemas"]["TemplateSummary"][];
             has_more: boolean;
             /** @description Send as `cursor` to continue. Present when `has_more` is true. */
-            next_cursor?: string | null;
+            next_cursor?: string;
         };
         TemplatePreview: {
             lint: components["schemas"]["LintFinding"][];
@@ -8190,7 +8117,7 @@ export interface components {
         TopicList: {
             data: components["schemas"]["Topic"][];
             has_more: boolean;
-            /** @description Send this as `cursor` to continue. Present if `has_more` is true. */
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @enum {string} */
@@ -8279,6 +8206,7 @@ export interface components {
         TriggerList: {
             data: components["schemas"]["TriggerReceipt"][];
             has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description A trigger that is stored durably. */
@@ -8370,11 +8298,11 @@ export interface components {
             /** @description Also batches the items of an earlier batch step that has an `if`. Implied by `windows`. */
             rebatch?: boolean;
             /**
-             * @description A duration, or a time of day or cron expression in the recipient's time zone. With `windows`, it is the first of them.
+             * @description A duration, or a time of day or cron expression in the recipient's time zone. `windows` overrides it.
              * @example 10m
              * @example 0 8 * * mon
              */
-            window: string;
+            window?: string;
             windows?: components["schemas"]["WorkflowBatchWindows"];
         };
         /**
@@ -8443,7 +8371,7 @@ export interface components {
              * @description The class of every `send` step that names neither a class nor a category. Defaults to that of `category`.
              * @example transactional
              */
-            class: string;
+            class?: string;
             description?: string;
             /** @description Events that end the recipient's run at any step, and cancel its unsent messages. */
             exit_on?: string[];
@@ -8542,7 +8470,7 @@ export interface components {
         WorkflowList: {
             data: components["schemas"]["WorkflowView"][];
             /** @description The drafts, including those of workflows that were never published. */
-            drafts?: components["schemas"]["WorkflowDraftSummary"][];
+            drafts: components["schemas"]["WorkflowDraftSummary"][];
         };
         /**
          * @description Where a version comes from: the API, the server's workflows folder, an earlier version, or a dry run.
@@ -8621,6 +8549,7 @@ export interface components {
         WorkflowRunList: {
             data: components["schemas"]["WorkflowRun"][];
             has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
             next_cursor?: string;
         };
         /** @description Sends a notification. The template gets the trigger's data or, after a batch, `items` and `count`. */
@@ -8692,13 +8621,12 @@ export interface components {
         };
         /** @description One version of a workflow. */
         WorkflowView: {
+            /** @description The definition as it was stored. */
             definition: components["schemas"]["WorkflowDefinition"];
             name: string;
             origin: components["schemas"]["WorkflowOrigin"];
             /** @description Templates that are not published, and invalid expressions that an earlier release accepted, each with its step. */
             problems?: string[];
-            /** @description The definition as it was written: without the `class`, `window` and `timeout` that other fields imply. */
-            source?: Record<string, any>;
             /**
              * Format: date-time
              * @description When a stored workflow last changed.
@@ -8720,7 +8648,7 @@ export interface components {
              * @description Optional with `until`. The wait ends at the earlier of the two.
              * @example 3d
              */
-            timeout: string;
+            timeout?: string;
             /** @description A template that gives the time at which the wait ends, such as `{{ data.starts_at }}`. */
             until?: string;
         };
@@ -10371,7 +10299,7 @@ export interface operations {
             query?: {
                 /** @description Overrides how columns are understood: `COLUMN=FIELD`, separated by commas. `FIELD` is `id`, a member of `to`, a template variable, or `ignore`. */
                 map?: string;
-                /** @description The file's encoding, such as `windows-1250`, if it is not UTF-8, UTF-16 or Windows-1252. */
+                /** @description The file's encoding, such as `windows-1250`, if it is not UTF-8 and has no byte order mark. A file with bytes that are not valid in its encoding is rejected. */
                 encoding?: string;
                 /** @description The sheet of a workbook. Defaults to the first visible one that has a header. */
                 sheet?: string;
@@ -12466,51 +12394,6 @@ export interface operations {
                 };
                 content: {
                     "text/event-stream": string;
-                };
-            };
-            400: components["responses"]["bad_parameter-invalid_json-bad_body.metered"];
-            401: components["responses"]["unauthenticated"];
-            403: components["responses"]["forbidden.metered"];
-            404: components["responses"]["not_found.metered"];
-            405: components["responses"]["method_not_allowed"];
-            406: components["responses"]["not_acceptable"];
-            408: components["responses"]["request_timeout.metered"];
-            409: components["responses"]["not_in_this_state.metered"];
-            413: components["responses"]["body_too_large.metered"];
-            415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
-            421: components["responses"]["misdirected.metered"];
-            422: components["responses"]["invalid.metered"];
-            429: components["responses"]["rate_limited.metered"];
-            500: components["responses"]["internal.metered"];
-            503: components["responses"]["store_unavailable-busy.metered"];
-        };
-    };
-    inbox_token: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                /** @description Your ID for the recipient. */
-                recipient: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: {
-            content: {
-                "application/json": components["schemas"]["NewInboxToken"] | null;
-            };
-        };
-        responses: {
-            /** @description The inbox token. */
-            200: {
-                headers: {
-                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["InboxToken"];
                 };
             };
             400: components["responses"]["bad_parameter-invalid_json-bad_body.metered"];
@@ -14745,7 +14628,7 @@ export interface operations {
                  * @description Your ID for the recipient.
                  * @example ann
                  */
-                id: components["schemas"]["Identifier"];
+                id: string;
             };
             cookie?: never;
         };
@@ -16218,38 +16101,6 @@ export interface operations {
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
             503: components["responses"]["store_unavailable-busy.metered"];
-        };
-    };
-    upgrade_store: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description The store has the newest format. */
-            200: {
-                headers: {
-                    "Belfry-Warning": components["headers"]["Belfry-Warning"];
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["StoreUpgraded"];
-                };
-            };
-            400: components["responses"]["bad_parameter.metered"];
-            401: components["responses"]["unauthenticated"];
-            403: components["responses"]["forbidden.metered"];
-            405: components["responses"]["method_not_allowed"];
-            406: components["responses"]["not_acceptable"];
-            409: components["responses"]["not_in_this_state.metered"];
-            429: components["responses"]["rate_limited.metered"];
-            500: components["responses"]["internal.metered"];
-            503: components["responses"]["store_unavailable.metered"];
         };
     };
     suppressions: {

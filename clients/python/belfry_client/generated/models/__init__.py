@@ -145,7 +145,6 @@ from .inbox_message import InboxMessage
 from .inbox_message_content import InboxMessageContent
 from .inbox_page import InboxPage
 from .inbox_snooze import InboxSnooze
-from .inbox_token import InboxToken
 from .inline_recipient import InlineRecipient
 from .inline_recipient_attributes_type_0 import InlineRecipientAttributesType0
 from .key_limits import KeyLimits
@@ -169,6 +168,8 @@ from .message_type_4 import MessageType4
 from .message_type_4_kind import MessageType4Kind
 from .message_type_5 import MessageType5
 from .message_type_5_kind import MessageType5Kind
+from .message_type_6 import MessageType6
+from .message_type_6_kind import MessageType6Kind
 from .misbehave import Misbehave
 from .misbehaving import Misbehaving
 from .missed_group import MissedGroup
@@ -191,7 +192,6 @@ from .new_endpoint_auth import NewEndpointAuth
 from .new_endpoint_headers import NewEndpointHeaders
 from .new_erasure import NewErasure
 from .new_export import NewExport
-from .new_inbox_token import NewInboxToken
 from .new_key import NewKey
 from .new_key_limits import NewKeyLimits
 from .new_notification import NewNotification
@@ -356,7 +356,6 @@ from .slack_target import SlackTarget
 from .step_counts import StepCounts
 from .step_counts_list import StepCountsList
 from .step_counts_outcomes import StepCountsOutcomes
-from .store_upgraded import StoreUpgraded
 from .stored_device import StoredDevice
 from .stored_preferences import StoredPreferences
 from .stored_preferences_categories import StoredPreferencesCategories
@@ -433,7 +432,6 @@ from .workflow_test import WorkflowTest
 from .workflow_throttle import WorkflowThrottle
 from .workflow_version_info import WorkflowVersionInfo
 from .workflow_view import WorkflowView
-from .workflow_view_source import WorkflowViewSource
 from .workflow_wait import WorkflowWait
 from .workspace_defaults import WorkspaceDefaults
 from .workspace_defaults_categories import WorkspaceDefaultsCategories
@@ -585,7 +583,6 @@ __all__ = (
     "InboxMessageContent",
     "InboxPage",
     "InboxSnooze",
-    "InboxToken",
     "InlineRecipient",
     "InlineRecipientAttributesType0",
     "KeyLimits",
@@ -609,6 +606,8 @@ __all__ = (
     "MessageType4Kind",
     "MessageType5",
     "MessageType5Kind",
+    "MessageType6",
+    "MessageType6Kind",
     "Misbehave",
     "Misbehaving",
     "MissedGroup",
@@ -631,7 +630,6 @@ __all__ = (
     "NewEndpointHeaders",
     "NewErasure",
     "NewExport",
-    "NewInboxToken",
     "NewKey",
     "NewKeyLimits",
     "NewNotification",
@@ -804,7 +802,6 @@ __all__ = (
     "StoredRecipient",
     "StoredRecipientAttributes",
     "StoredRecipientList",
-    "StoreUpgraded",
     "Subscriber",
     "SubscriberChanges",
     "SubscriberList",
@@ -873,7 +870,6 @@ __all__ = (
     "WorkflowThrottle",
     "WorkflowVersionInfo",
     "WorkflowView",
-    "WorkflowViewSource",
     "WorkflowWait",
     "WorkspaceDefaults",
     "WorkspaceDefaultsCategories",

@@ -26,6 +26,9 @@ class ApiKey:
         environment (str):
         id (str):
         namespace (str):
+        operator (bool): Whether the key can manage the keys of every tenant. True for the first key and for the
+            operator key from the
+            environment.
         tenant (str):
         expires_at (datetime.datetime | Unset): When the key stops working. For a rolled key, that is the end of the
             overlap.
@@ -34,9 +37,6 @@ class ApiKey:
         name (str | Unset):
         only (KeyLimits | Unset): What a restricted key may send, read and edit. An absent list allows everything that
             need not be named.
-        operator (bool | Unset): Whether the key can manage the keys of every tenant. True for the first key and for the
-            operator key from the
-            environment.
         revoked_at (datetime.datetime | Unset):
     """
 
@@ -45,12 +45,12 @@ class ApiKey:
     environment: str
     id: str
     namespace: str
+    operator: bool
     tenant: str
     expires_at: datetime.datetime | Unset = UNSET
     last_used_at: datetime.datetime | Unset = UNSET
     name: str | Unset = UNSET
     only: KeyLimits | Unset = UNSET
-    operator: bool | Unset = UNSET
     revoked_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -64,6 +64,8 @@ class ApiKey:
         id = self.id
 
         namespace = self.namespace
+
+        operator = self.operator
 
         tenant = self.tenant
 
@@ -81,8 +83,6 @@ class ApiKey:
         if not isinstance(self.only, Unset):
             only = self.only.to_dict()
 
-        operator = self.operator
-
         revoked_at: str | Unset = UNSET
         if not isinstance(self.revoked_at, Unset):
             revoked_at = self.revoked_at.isoformat()
@@ -96,6 +96,7 @@ class ApiKey:
                 "environment": environment,
                 "id": id,
                 "namespace": namespace,
+                "operator": operator,
                 "tenant": tenant,
             }
         )
@@ -107,8 +108,6 @@ class ApiKey:
             field_dict["name"] = name
         if only is not UNSET:
             field_dict["only"] = only
-        if operator is not UNSET:
-            field_dict["operator"] = operator
         if revoked_at is not UNSET:
             field_dict["revoked_at"] = revoked_at
 
@@ -128,6 +127,8 @@ class ApiKey:
         id = d.pop("id")
 
         namespace = d.pop("namespace")
+
+        operator = d.pop("operator")
 
         tenant = d.pop("tenant")
 
@@ -154,8 +155,6 @@ class ApiKey:
         else:
             only = KeyLimits.from_dict(_only)
 
-        operator = d.pop("operator", UNSET)
-
         _revoked_at = d.pop("revoked_at", UNSET)
         revoked_at: datetime.datetime | Unset
         if isinstance(_revoked_at, Unset):
@@ -169,12 +168,12 @@ class ApiKey:
             environment=environment,
             id=id,
             namespace=namespace,
+            operator=operator,
             tenant=tenant,
             expires_at=expires_at,
             last_used_at=last_used_at,
             name=name,
             only=only,
-            operator=operator,
             revoked_at=revoked_at,
         )
 

@@ -21,12 +21,12 @@ class ApiKeyList:
 
     Attributes:
         data (list[ApiKey]):
-        has_more (bool | Unset):
+        has_more (bool):
         next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[ApiKey]
-    has_more: bool | Unset = UNSET
+    has_more: bool
     next_cursor: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -45,10 +45,9 @@ class ApiKeyList:
         field_dict.update(
             {
                 "data": data,
+                "has_more": has_more,
             }
         )
-        if has_more is not UNSET:
-            field_dict["has_more"] = has_more
         if next_cursor is not UNSET:
             field_dict["next_cursor"] = next_cursor
 
@@ -66,7 +65,7 @@ class ApiKeyList:
 
             data.append(data_item)
 
-        has_more = d.pop("has_more", UNSET)
+        has_more = d.pop("has_more")
 
         next_cursor = d.pop("next_cursor", UNSET)
 

@@ -22,7 +22,7 @@ class BrandPage:
     Attributes:
         data (list[Brand]):
         has_more (bool):
-        next_cursor (str | Unset):
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[Brand]

@@ -23,6 +23,10 @@ class BroadcastPreview:
 
     Attributes:
         capped (int): `sendable` rows that fall under a cap that is currently full.
+        conflicting (int): Those of `repeats` whose values differ from the earlier row's. They would be reported as not
+            sent.
+        gaps (int): `sendable` rows whose message would show a gap, because the template prints an empty cell without a
+            fallback.
         has_more (bool):
         no_address (int): Rows with no address to send to.
         problems (list[RowProblem]): The first `no_address` and `refused` rows on this page.
@@ -36,8 +40,6 @@ class BroadcastPreview:
         sendable (int):
         suppressed (int): Rows whose address is suppressed or whose recipient has opted out.
         columns (list[AudienceColumn] | Unset): How each column of the audience was understood. Only on the first page.
-        conflicting (int | Unset): Those of `repeats` whose values differ from the earlier row's. They would be reported
-            as not sent.
         connection_limit (ConnectionLimit | Unset): How a provider's `connections` limit a broadcast.
         deadline_ms (int | Unset): The time from the start to the notification's `expires_at`. Rows whose turn comes
             later are not sent.
@@ -46,8 +48,6 @@ class BroadcastPreview:
         expiry_ms (int | Unset): The class's expiry, with `duration_ms`. If all pages together take longer, the message
             may be outdated at the end.
         gap_rows (list[RowProblem] | Unset): The first rows with a gap on this page.
-        gaps (int | Unset): `sendable` rows whose message would show a gap, because the template prints an empty cell
-            without a fallback.
         ids_are_recipients (bool | Unset): True if the column `id` holds the ids of stored recipients, whom the rows do
             not name. Only on the first page.
         literal_placeholders (bool | Unset): True if inline content has `{{`. Only a template fills variables, so it
@@ -56,7 +56,7 @@ class BroadcastPreview:
             does not show the link.
         missing_variables (list[str] | Unset): The template variables for whose absence the rows in `problems` were
             refused.
-        next_cursor (str | Unset): Cursor for the next page. Present if `has_more` is true.
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
         rate_limited_by (str | Unset): The provider whose `rate_limit` decides `duration_ms`.
         sendable_hashes (list[str] | Unset): For each of `sendable_ids`, a hash of the row's values.
         sendable_ids (list[str] | Unset): The notification IDs of the `sendable` rows, if the request has `ids`.
@@ -66,6 +66,8 @@ class BroadcastPreview:
     """
 
     capped: int
+    conflicting: int
+    gaps: int
     has_more: bool
     no_address: int
     problems: list[RowProblem]
@@ -77,13 +79,11 @@ class BroadcastPreview:
     sendable: int
     suppressed: int
     columns: list[AudienceColumn] | Unset = UNSET
-    conflicting: int | Unset = UNSET
     connection_limit: ConnectionLimit | Unset = UNSET
     deadline_ms: int | Unset = UNSET
     duration_ms: int | Unset = UNSET
     expiry_ms: int | Unset = UNSET
     gap_rows: list[RowProblem] | Unset = UNSET
-    gaps: int | Unset = UNSET
     ids_are_recipients: bool | Unset = UNSET
     literal_placeholders: bool | Unset = UNSET
     missing_unsubscribe: bool | Unset = UNSET
@@ -98,6 +98,10 @@ class BroadcastPreview:
 
     def to_dict(self) -> dict[str, Any]:
         capped = self.capped
+
+        conflicting = self.conflicting
+
+        gaps = self.gaps
 
         has_more = self.has_more
 
@@ -129,8 +133,6 @@ class BroadcastPreview:
                 columns_item = columns_item_data.to_dict()
                 columns.append(columns_item)
 
-        conflicting = self.conflicting
-
         connection_limit: dict[str, Any] | Unset = UNSET
         if not isinstance(self.connection_limit, Unset):
             connection_limit = self.connection_limit.to_dict()
@@ -147,8 +149,6 @@ class BroadcastPreview:
             for gap_rows_item_data in self.gap_rows:
                 gap_rows_item = gap_rows_item_data.to_dict()
                 gap_rows.append(gap_rows_item)
-
-        gaps = self.gaps
 
         ids_are_recipients = self.ids_are_recipients
 
@@ -181,6 +181,8 @@ class BroadcastPreview:
         field_dict.update(
             {
                 "capped": capped,
+                "conflicting": conflicting,
+                "gaps": gaps,
                 "has_more": has_more,
                 "no_address": no_address,
                 "problems": problems,
@@ -195,8 +197,6 @@ class BroadcastPreview:
         )
         if columns is not UNSET:
             field_dict["columns"] = columns
-        if conflicting is not UNSET:
-            field_dict["conflicting"] = conflicting
         if connection_limit is not UNSET:
             field_dict["connection_limit"] = connection_limit
         if deadline_ms is not UNSET:
@@ -207,8 +207,6 @@ class BroadcastPreview:
             field_dict["expiry_ms"] = expiry_ms
         if gap_rows is not UNSET:
             field_dict["gap_rows"] = gap_rows
-        if gaps is not UNSET:
-            field_dict["gaps"] = gaps
         if ids_are_recipients is not UNSET:
             field_dict["ids_are_recipients"] = ids_are_recipients
         if literal_placeholders is not UNSET:
@@ -240,6 +238,10 @@ class BroadcastPreview:
 
         d = dict(src_dict)
         capped = d.pop("capped")
+
+        conflicting = d.pop("conflicting")
+
+        gaps = d.pop("gaps")
 
         has_more = d.pop("has_more")
 
@@ -275,8 +277,6 @@ class BroadcastPreview:
 
                 columns.append(columns_item)
 
-        conflicting = d.pop("conflicting", UNSET)
-
         _connection_limit = d.pop("connection_limit", UNSET)
         connection_limit: ConnectionLimit | Unset
         if isinstance(_connection_limit, Unset):
@@ -298,8 +298,6 @@ class BroadcastPreview:
                 gap_rows_item = RowProblem.from_dict(gap_rows_item_data)
 
                 gap_rows.append(gap_rows_item)
-
-        gaps = d.pop("gaps", UNSET)
 
         ids_are_recipients = d.pop("ids_are_recipients", UNSET)
 
@@ -323,6 +321,8 @@ class BroadcastPreview:
 
         broadcast_preview = cls(
             capped=capped,
+            conflicting=conflicting,
+            gaps=gaps,
             has_more=has_more,
             no_address=no_address,
             problems=problems,
@@ -334,13 +334,11 @@ class BroadcastPreview:
             sendable=sendable,
             suppressed=suppressed,
             columns=columns,
-            conflicting=conflicting,
             connection_limit=connection_limit,
             deadline_ms=deadline_ms,
             duration_ms=duration_ms,
             expiry_ms=expiry_ms,
             gap_rows=gap_rows,
-            gaps=gaps,
             ids_are_recipients=ids_are_recipients,
             literal_placeholders=literal_placeholders,
             missing_unsubscribe=missing_unsubscribe,

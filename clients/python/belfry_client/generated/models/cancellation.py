@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
-from ..types import UNSET, Unset
-
 if TYPE_CHECKING:
     from ..models.notification import Notification
 
@@ -21,22 +19,23 @@ class Cancellation:
 
     Attributes:
         cancelled (list[str]): Deliveries that were cancelled and will not be sent.
+        dead_letters (list[str]): Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
         ended (list[str]): Deliveries that had already ended.
         in_flight (list[str]): Deliveries that are being sent at this moment; no further attempt follows.
         notification (Notification): A notification and its current state.
-        dead_letters (list[str] | Unset): Of `ended`, the failed, parked and expired deliveries. No redrive will send
-            them.
     """
 
     cancelled: list[str]
+    dead_letters: list[str]
     ended: list[str]
     in_flight: list[str]
     notification: Notification
-    dead_letters: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         cancelled = self.cancelled
+
+        dead_letters = self.dead_letters
 
         ended = self.ended
 
@@ -44,22 +43,17 @@ class Cancellation:
 
         notification = self.notification.to_dict()
 
-        dead_letters: list[str] | Unset = UNSET
-        if not isinstance(self.dead_letters, Unset):
-            dead_letters = self.dead_letters
-
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
             {
                 "cancelled": cancelled,
+                "dead_letters": dead_letters,
                 "ended": ended,
                 "in_flight": in_flight,
                 "notification": notification,
             }
         )
-        if dead_letters is not UNSET:
-            field_dict["dead_letters"] = dead_letters
 
         return field_dict
 
@@ -70,20 +64,20 @@ class Cancellation:
         d = dict(src_dict)
         cancelled = cast(list[str], d.pop("cancelled"))
 
+        dead_letters = cast(list[str], d.pop("dead_letters"))
+
         ended = cast(list[str], d.pop("ended"))
 
         in_flight = cast(list[str], d.pop("in_flight"))
 
         notification = Notification.from_dict(d.pop("notification"))
 
-        dead_letters = cast(list[str], d.pop("dead_letters", UNSET))
-
         cancellation = cls(
             cancelled=cancelled,
+            dead_letters=dead_letters,
             ended=ended,
             in_flight=in_flight,
             notification=notification,
-            dead_letters=dead_letters,
         )
 
         cancellation.additional_properties = d

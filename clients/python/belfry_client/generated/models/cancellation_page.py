@@ -23,6 +23,7 @@ class CancellationPage:
         cancelled (int): Deliveries that are cancelled. Nothing more is sent for them.
         cancelled_before (int): Of `cancelled`, the deliveries that were already cancelled before this call.
         corrected_run (CorrectedRun):
+        dead_letters (int): Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
         dry_run (bool): Echoes the request. If true, nothing was changed.
         ended (int): Deliveries that had already ended in another state.
         has_more (bool):
@@ -34,10 +35,7 @@ class CancellationPage:
             attempt's outcome is unknown, or the delivery is part of a digest that was or is being sent.
         cancelled_triggers (list[str] | Unset): Triggers whose unfinished runs were cancelled; see `runs`. With
             `recipient`, only that person's runs were.
-        dead_letters (int | Unset): Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
-        next_cursor (str | Unset): Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty
-            and still be followed by
-            more.
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
         paused_broadcasts (list[str] | Unset): Broadcasts that were paused because they would have created more matching
             notifications. Only on the first page.
         runs_cancelled (int | Unset): The runs of `cancelled_triggers` that this call ends.
@@ -49,6 +47,7 @@ class CancellationPage:
     cancelled: int
     cancelled_before: int
     corrected_run: CorrectedRun
+    dead_letters: int
     dry_run: bool
     ended: int
     has_more: bool
@@ -57,7 +56,6 @@ class CancellationPage:
     notifications: int
     out: int
     cancelled_triggers: list[str] | Unset = UNSET
-    dead_letters: int | Unset = UNSET
     next_cursor: str | Unset = UNSET
     paused_broadcasts: list[str] | Unset = UNSET
     runs_cancelled: int | Unset = UNSET
@@ -71,6 +69,8 @@ class CancellationPage:
         cancelled_before = self.cancelled_before
 
         corrected_run = self.corrected_run.to_dict()
+
+        dead_letters = self.dead_letters
 
         dry_run = self.dry_run
 
@@ -89,8 +89,6 @@ class CancellationPage:
         cancelled_triggers: list[str] | Unset = UNSET
         if not isinstance(self.cancelled_triggers, Unset):
             cancelled_triggers = self.cancelled_triggers
-
-        dead_letters = self.dead_letters
 
         next_cursor = self.next_cursor
 
@@ -111,6 +109,7 @@ class CancellationPage:
                 "cancelled": cancelled,
                 "cancelled_before": cancelled_before,
                 "corrected_run": corrected_run,
+                "dead_letters": dead_letters,
                 "dry_run": dry_run,
                 "ended": ended,
                 "has_more": has_more,
@@ -122,8 +121,6 @@ class CancellationPage:
         )
         if cancelled_triggers is not UNSET:
             field_dict["cancelled_triggers"] = cancelled_triggers
-        if dead_letters is not UNSET:
-            field_dict["dead_letters"] = dead_letters
         if next_cursor is not UNSET:
             field_dict["next_cursor"] = next_cursor
         if paused_broadcasts is not UNSET:
@@ -148,6 +145,8 @@ class CancellationPage:
 
         corrected_run = CorrectedRun.from_dict(d.pop("corrected_run"))
 
+        dead_letters = d.pop("dead_letters")
+
         dry_run = d.pop("dry_run")
 
         ended = d.pop("ended")
@@ -164,8 +163,6 @@ class CancellationPage:
 
         cancelled_triggers = cast(list[str], d.pop("cancelled_triggers", UNSET))
 
-        dead_letters = d.pop("dead_letters", UNSET)
-
         next_cursor = d.pop("next_cursor", UNSET)
 
         paused_broadcasts = cast(list[str], d.pop("paused_broadcasts", UNSET))
@@ -180,6 +177,7 @@ class CancellationPage:
             cancelled=cancelled,
             cancelled_before=cancelled_before,
             corrected_run=corrected_run,
+            dead_letters=dead_letters,
             dry_run=dry_run,
             ended=ended,
             has_more=has_more,
@@ -188,7 +186,6 @@ class CancellationPage:
             notifications=notifications,
             out=out,
             cancelled_triggers=cancelled_triggers,
-            dead_letters=dead_letters,
             next_cursor=next_cursor,
             paused_broadcasts=paused_broadcasts,
             runs_cancelled=runs_cancelled,

@@ -26,6 +26,9 @@ class CreatedApiKey:
         environment (str):
         id (str):
         namespace (str):
+        operator (bool): Whether the key can manage the keys of every tenant. True for the first key and for the
+            operator key from the
+            environment.
         tenant (str):
         key (str): The secret key. It is shown only this once.
         expires_at (datetime.datetime | Unset): When the key stops working. For a rolled key, that is the end of the
@@ -35,9 +38,6 @@ class CreatedApiKey:
         name (str | Unset):
         only (KeyLimits | Unset): What a restricted key may send, read and edit. An absent list allows everything that
             need not be named.
-        operator (bool | Unset): Whether the key can manage the keys of every tenant. True for the first key and for the
-            operator key from the
-            environment.
         revoked_at (datetime.datetime | Unset):
     """
 
@@ -46,13 +46,13 @@ class CreatedApiKey:
     environment: str
     id: str
     namespace: str
+    operator: bool
     tenant: str
     key: str
     expires_at: datetime.datetime | Unset = UNSET
     last_used_at: datetime.datetime | Unset = UNSET
     name: str | Unset = UNSET
     only: KeyLimits | Unset = UNSET
-    operator: bool | Unset = UNSET
     revoked_at: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -66,6 +66,8 @@ class CreatedApiKey:
         id = self.id
 
         namespace = self.namespace
+
+        operator = self.operator
 
         tenant = self.tenant
 
@@ -85,8 +87,6 @@ class CreatedApiKey:
         if not isinstance(self.only, Unset):
             only = self.only.to_dict()
 
-        operator = self.operator
-
         revoked_at: str | Unset = UNSET
         if not isinstance(self.revoked_at, Unset):
             revoked_at = self.revoked_at.isoformat()
@@ -100,6 +100,7 @@ class CreatedApiKey:
                 "environment": environment,
                 "id": id,
                 "namespace": namespace,
+                "operator": operator,
                 "tenant": tenant,
                 "key": key,
             }
@@ -112,8 +113,6 @@ class CreatedApiKey:
             field_dict["name"] = name
         if only is not UNSET:
             field_dict["only"] = only
-        if operator is not UNSET:
-            field_dict["operator"] = operator
         if revoked_at is not UNSET:
             field_dict["revoked_at"] = revoked_at
 
@@ -133,6 +132,8 @@ class CreatedApiKey:
         id = d.pop("id")
 
         namespace = d.pop("namespace")
+
+        operator = d.pop("operator")
 
         tenant = d.pop("tenant")
 
@@ -161,8 +162,6 @@ class CreatedApiKey:
         else:
             only = KeyLimits.from_dict(_only)
 
-        operator = d.pop("operator", UNSET)
-
         _revoked_at = d.pop("revoked_at", UNSET)
         revoked_at: datetime.datetime | Unset
         if isinstance(_revoked_at, Unset):
@@ -176,13 +175,13 @@ class CreatedApiKey:
             environment=environment,
             id=id,
             namespace=namespace,
+            operator=operator,
             tenant=tenant,
             key=key,
             expires_at=expires_at,
             last_used_at=last_used_at,
             name=name,
             only=only,
-            operator=operator,
             revoked_at=revoked_at,
         )
 

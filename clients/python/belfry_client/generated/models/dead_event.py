@@ -22,16 +22,16 @@ class DeadEvent:
     Attributes:
         attributes (DeadEventAttributes):
         body (str): Empty if the body is not UTF-8. It is then in `body_base64`.
+        headers (DeadEventHeaders): Up to 8 KiB of headers. The longest are left out.
         body_base64 (str | Unset):
-        headers (DeadEventHeaders | Unset): Up to 8 KiB of headers. The longest are left out.
         message_id (str | Unset):
         subject (str | Unset):
     """
 
     attributes: DeadEventAttributes
     body: str
+    headers: DeadEventHeaders
     body_base64: str | Unset = UNSET
-    headers: DeadEventHeaders | Unset = UNSET
     message_id: str | Unset = UNSET
     subject: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
@@ -41,11 +41,9 @@ class DeadEvent:
 
         body = self.body
 
-        body_base64 = self.body_base64
+        headers = self.headers.to_dict()
 
-        headers: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.headers, Unset):
-            headers = self.headers.to_dict()
+        body_base64 = self.body_base64
 
         message_id = self.message_id
 
@@ -57,12 +55,11 @@ class DeadEvent:
             {
                 "attributes": attributes,
                 "body": body,
+                "headers": headers,
             }
         )
         if body_base64 is not UNSET:
             field_dict["body_base64"] = body_base64
-        if headers is not UNSET:
-            field_dict["headers"] = headers
         if message_id is not UNSET:
             field_dict["message_id"] = message_id
         if subject is not UNSET:
@@ -80,14 +77,9 @@ class DeadEvent:
 
         body = d.pop("body")
 
-        body_base64 = d.pop("body_base64", UNSET)
+        headers = DeadEventHeaders.from_dict(d.pop("headers"))
 
-        _headers = d.pop("headers", UNSET)
-        headers: DeadEventHeaders | Unset
-        if isinstance(_headers, Unset):
-            headers = UNSET
-        else:
-            headers = DeadEventHeaders.from_dict(_headers)
+        body_base64 = d.pop("body_base64", UNSET)
 
         message_id = d.pop("message_id", UNSET)
 
@@ -96,8 +88,8 @@ class DeadEvent:
         dead_event = cls(
             attributes=attributes,
             body=body,
-            body_base64=body_base64,
             headers=headers,
+            body_base64=body_base64,
             message_id=message_id,
             subject=subject,
         )

@@ -21,7 +21,7 @@ class DeadLetterPage:
     Attributes:
         data (list[DeadLetter]):
         has_more (bool):
-        next_cursor (str | Unset):
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[DeadLetter]

@@ -30,6 +30,8 @@ class EffectivePreference:
         class_ (str): Equal to `category` for a class.
         frequencies (list[str]): The frequencies to offer, if any.
         frequency (str):
+        in_use (bool): Whether a settings page should list it: false for a class that the tenant does not send without a
+            category.
         receives (EffectivePreferenceReceives):
         required (bool): Whether the class cannot be turned off.
         suppressions (list[BlockingSuppression]):
@@ -38,8 +40,6 @@ class EffectivePreference:
         class_enabled (bool | Unset): False if the recipient has refused the whole class. Absent for a category, for a
             required class, and in a
             workspace that inherits the refusal.
-        in_use (bool | Unset): Whether a settings page should list it: false for a class that the tenant does not send
-            without a category.
     """
 
     category: str
@@ -48,12 +48,12 @@ class EffectivePreference:
     class_: str
     frequencies: list[str]
     frequency: str
+    in_use: bool
     receives: EffectivePreferenceReceives
     required: bool
     suppressions: list[BlockingSuppression]
     title: str
     class_enabled: bool | Unset = UNSET
-    in_use: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -69,6 +69,8 @@ class EffectivePreference:
 
         frequency = self.frequency
 
+        in_use = self.in_use
+
         receives = self.receives.to_dict()
 
         required = self.required
@@ -82,8 +84,6 @@ class EffectivePreference:
 
         class_enabled = self.class_enabled
 
-        in_use = self.in_use
-
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -94,6 +94,7 @@ class EffectivePreference:
                 "class": class_,
                 "frequencies": frequencies,
                 "frequency": frequency,
+                "in_use": in_use,
                 "receives": receives,
                 "required": required,
                 "suppressions": suppressions,
@@ -102,8 +103,6 @@ class EffectivePreference:
         )
         if class_enabled is not UNSET:
             field_dict["class_enabled"] = class_enabled
-        if in_use is not UNSET:
-            field_dict["in_use"] = in_use
 
         return field_dict
 
@@ -126,6 +125,8 @@ class EffectivePreference:
 
         frequency = d.pop("frequency")
 
+        in_use = d.pop("in_use")
+
         receives = EffectivePreferenceReceives.from_dict(d.pop("receives"))
 
         required = d.pop("required")
@@ -141,8 +142,6 @@ class EffectivePreference:
 
         class_enabled = d.pop("class_enabled", UNSET)
 
-        in_use = d.pop("in_use", UNSET)
-
         effective_preference = cls(
             category=category,
             channels=channels,
@@ -150,12 +149,12 @@ class EffectivePreference:
             class_=class_,
             frequencies=frequencies,
             frequency=frequency,
+            in_use=in_use,
             receives=receives,
             required=required,
             suppressions=suppressions,
             title=title,
             class_enabled=class_enabled,
-            in_use=in_use,
         )
 
         effective_preference.additional_properties = d

@@ -29,12 +29,12 @@ class Erasure:
             true.
         outbox_messages (int):
         profiles (int): Profiles that were deleted or had an address removed.
+        replies (int): Replies that a sink had yet to confirm.
         schedules (int):
         suppressions_kept (int): Suppressions that remain in effect but no longer show a masked address or a note.
         knew_no_address (bool | Unset): True if the request had no `addresses` and the recipient had no stored ones.
             Data that is stored under an address
             alone was then not found. Erase again with `addresses`.
-        replies (int | Unset): Replies that a sink had yet to confirm.
     """
 
     cancelled: int
@@ -47,10 +47,10 @@ class Erasure:
     out_of_reach: list[str]
     outbox_messages: int
     profiles: int
+    replies: int
     schedules: int
     suppressions_kept: int
     knew_no_address: bool | Unset = UNSET
-    replies: int | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -74,13 +74,13 @@ class Erasure:
 
         profiles = self.profiles
 
+        replies = self.replies
+
         schedules = self.schedules
 
         suppressions_kept = self.suppressions_kept
 
         knew_no_address = self.knew_no_address
-
-        replies = self.replies
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -96,14 +96,13 @@ class Erasure:
                 "out_of_reach": out_of_reach,
                 "outbox_messages": outbox_messages,
                 "profiles": profiles,
+                "replies": replies,
                 "schedules": schedules,
                 "suppressions_kept": suppressions_kept,
             }
         )
         if knew_no_address is not UNSET:
             field_dict["knew_no_address"] = knew_no_address
-        if replies is not UNSET:
-            field_dict["replies"] = replies
 
         return field_dict
 
@@ -130,13 +129,13 @@ class Erasure:
 
         profiles = d.pop("profiles")
 
+        replies = d.pop("replies")
+
         schedules = d.pop("schedules")
 
         suppressions_kept = d.pop("suppressions_kept")
 
         knew_no_address = d.pop("knew_no_address", UNSET)
-
-        replies = d.pop("replies", UNSET)
 
         erasure = cls(
             cancelled=cancelled,
@@ -149,10 +148,10 @@ class Erasure:
             out_of_reach=out_of_reach,
             outbox_messages=outbox_messages,
             profiles=profiles,
+            replies=replies,
             schedules=schedules,
             suppressions_kept=suppressions_kept,
             knew_no_address=knew_no_address,
-            replies=replies,
         )
 
         erasure.additional_properties = d

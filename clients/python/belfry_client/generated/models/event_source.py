@@ -23,37 +23,44 @@ class EventSource:
     """
     Attributes:
         name (str):
+        outcomes (EventSourceOutcomes): The number of events with each outcome, such as `accepted` or `unrouted`, that
+            this node has read since it started.
+        routes (list[EventRoute]): The routes that apply to this source.
+        unrouted_types (list[UnroutedType]): The latest 20 types for which this node found no route, newest first.
         lag (int | Unset): The number of events waiting to be consumed. Only a node with the `worker` role reports this
             field and
             `trouble`.
-        outcomes (EventSourceOutcomes | Unset): The number of events with each outcome, such as `accepted` or
-            `unrouted`, that this node has read since it started.
         paused_by (str | Unset):
         paused_since (datetime.datetime | Unset):
-        routes (list[EventRoute] | Unset): The routes that apply to this source.
         trouble (str | Unset):
-        unrouted_types (list[UnroutedType] | Unset): The latest 20 types for which this node found no route, newest
-            first.
     """
 
     name: str
+    outcomes: EventSourceOutcomes
+    routes: list[EventRoute]
+    unrouted_types: list[UnroutedType]
     lag: int | Unset = UNSET
-    outcomes: EventSourceOutcomes | Unset = UNSET
     paused_by: str | Unset = UNSET
     paused_since: datetime.datetime | Unset = UNSET
-    routes: list[EventRoute] | Unset = UNSET
     trouble: str | Unset = UNSET
-    unrouted_types: list[UnroutedType] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         name = self.name
 
-        lag = self.lag
+        outcomes = self.outcomes.to_dict()
 
-        outcomes: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.outcomes, Unset):
-            outcomes = self.outcomes.to_dict()
+        routes = []
+        for routes_item_data in self.routes:
+            routes_item = routes_item_data.to_dict()
+            routes.append(routes_item)
+
+        unrouted_types = []
+        for unrouted_types_item_data in self.unrouted_types:
+            unrouted_types_item = unrouted_types_item_data.to_dict()
+            unrouted_types.append(unrouted_types_item)
+
+        lag = self.lag
 
         paused_by = self.paused_by
 
@@ -61,43 +68,26 @@ class EventSource:
         if not isinstance(self.paused_since, Unset):
             paused_since = self.paused_since.isoformat()
 
-        routes: list[dict[str, Any]] | Unset = UNSET
-        if not isinstance(self.routes, Unset):
-            routes = []
-            for routes_item_data in self.routes:
-                routes_item = routes_item_data.to_dict()
-                routes.append(routes_item)
-
         trouble = self.trouble
-
-        unrouted_types: list[dict[str, Any]] | Unset = UNSET
-        if not isinstance(self.unrouted_types, Unset):
-            unrouted_types = []
-            for unrouted_types_item_data in self.unrouted_types:
-                unrouted_types_item = unrouted_types_item_data.to_dict()
-                unrouted_types.append(unrouted_types_item)
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
             {
                 "name": name,
+                "outcomes": outcomes,
+                "routes": routes,
+                "unrouted_types": unrouted_types,
             }
         )
         if lag is not UNSET:
             field_dict["lag"] = lag
-        if outcomes is not UNSET:
-            field_dict["outcomes"] = outcomes
         if paused_by is not UNSET:
             field_dict["paused_by"] = paused_by
         if paused_since is not UNSET:
             field_dict["paused_since"] = paused_since
-        if routes is not UNSET:
-            field_dict["routes"] = routes
         if trouble is not UNSET:
             field_dict["trouble"] = trouble
-        if unrouted_types is not UNSET:
-            field_dict["unrouted_types"] = unrouted_types
 
         return field_dict
 
@@ -110,14 +100,23 @@ class EventSource:
         d = dict(src_dict)
         name = d.pop("name")
 
-        lag = d.pop("lag", UNSET)
+        outcomes = EventSourceOutcomes.from_dict(d.pop("outcomes"))
 
-        _outcomes = d.pop("outcomes", UNSET)
-        outcomes: EventSourceOutcomes | Unset
-        if isinstance(_outcomes, Unset):
-            outcomes = UNSET
-        else:
-            outcomes = EventSourceOutcomes.from_dict(_outcomes)
+        routes = []
+        _routes = d.pop("routes")
+        for routes_item_data in _routes:
+            routes_item = EventRoute.from_dict(routes_item_data)
+
+            routes.append(routes_item)
+
+        unrouted_types = []
+        _unrouted_types = d.pop("unrouted_types")
+        for unrouted_types_item_data in _unrouted_types:
+            unrouted_types_item = UnroutedType.from_dict(unrouted_types_item_data)
+
+            unrouted_types.append(unrouted_types_item)
+
+        lag = d.pop("lag", UNSET)
 
         paused_by = d.pop("paused_by", UNSET)
 
@@ -128,35 +127,17 @@ class EventSource:
         else:
             paused_since = datetime.datetime.fromisoformat(_paused_since)
 
-        _routes = d.pop("routes", UNSET)
-        routes: list[EventRoute] | Unset = UNSET
-        if _routes is not UNSET:
-            routes = []
-            for routes_item_data in _routes:
-                routes_item = EventRoute.from_dict(routes_item_data)
-
-                routes.append(routes_item)
-
         trouble = d.pop("trouble", UNSET)
-
-        _unrouted_types = d.pop("unrouted_types", UNSET)
-        unrouted_types: list[UnroutedType] | Unset = UNSET
-        if _unrouted_types is not UNSET:
-            unrouted_types = []
-            for unrouted_types_item_data in _unrouted_types:
-                unrouted_types_item = UnroutedType.from_dict(unrouted_types_item_data)
-
-                unrouted_types.append(unrouted_types_item)
 
         event_source = cls(
             name=name,
-            lag=lag,
             outcomes=outcomes,
+            routes=routes,
+            unrouted_types=unrouted_types,
+            lag=lag,
             paused_by=paused_by,
             paused_since=paused_since,
-            routes=routes,
             trouble=trouble,
-            unrouted_types=unrouted_types,
         )
 
         event_source.additional_properties = d

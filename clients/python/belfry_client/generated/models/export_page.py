@@ -41,9 +41,7 @@ class ExportPage:
         guests (list[StoredRecipient] | Unset): On the first page, the guests that are stored under the person's email
             addresses. Their notifications are
             included.
-        next_cursor (str | Unset): Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty
-            and still be followed by
-            more.
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
         preferences (ExportPagePreferences | Unset):
         recipient (StoredRecipient | Unset): A stored recipient.
         replies (list[ExportedReply] | Unset): The person's replies to these notifications that a sink has yet to

@@ -21,6 +21,7 @@ T = TypeVar("T", bound="InboxMessage")
 class InboxMessage:
     """
     Attributes:
+        category (str): The message's category, or else its class.
         class_ (str):
         content (InboxMessageContent): The same fields as a push notification: `title`, `body`, `link`, `data` and so
             on.
@@ -31,11 +32,11 @@ class InboxMessage:
         actor (InboxActor | Unset):
         brand (str | Unset): `default` for a message without a brand. Absent if the brand is unknown, as for messages
             from version 0.2.
-        category (str | Unset): The message's category, or else its class.
         completed_actions (list[str] | Unset): The ids of the completed `content.actions`. Absent if there are none.
         snoozed_until (datetime.datetime | Unset): When a snoozed message returns.
     """
 
+    category: str
     class_: str
     content: InboxMessageContent
     created_at: datetime.datetime
@@ -44,12 +45,13 @@ class InboxMessage:
     state: str
     actor: InboxActor | Unset = UNSET
     brand: str | Unset = UNSET
-    category: str | Unset = UNSET
     completed_actions: list[str] | Unset = UNSET
     snoozed_until: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
+        category = self.category
+
         class_ = self.class_
 
         content = self.content.to_dict()
@@ -68,8 +70,6 @@ class InboxMessage:
 
         brand = self.brand
 
-        category = self.category
-
         completed_actions: list[str] | Unset = UNSET
         if not isinstance(self.completed_actions, Unset):
             completed_actions = self.completed_actions
@@ -82,6 +82,7 @@ class InboxMessage:
         field_dict.update(self.additional_properties)
         field_dict.update(
             {
+                "category": category,
                 "class": class_,
                 "content": content,
                 "created_at": created_at,
@@ -94,8 +95,6 @@ class InboxMessage:
             field_dict["actor"] = actor
         if brand is not UNSET:
             field_dict["brand"] = brand
-        if category is not UNSET:
-            field_dict["category"] = category
         if completed_actions is not UNSET:
             field_dict["completed_actions"] = completed_actions
         if snoozed_until is not UNSET:
@@ -109,6 +108,8 @@ class InboxMessage:
         from ..models.inbox_message_content import InboxMessageContent  # noqa: PLC0415
 
         d = dict(src_dict)
+        category = d.pop("category")
+
         class_ = d.pop("class")
 
         content = InboxMessageContent.from_dict(d.pop("content"))
@@ -130,8 +131,6 @@ class InboxMessage:
 
         brand = d.pop("brand", UNSET)
 
-        category = d.pop("category", UNSET)
-
         completed_actions = cast(list[str], d.pop("completed_actions", UNSET))
 
         _snoozed_until = d.pop("snoozed_until", UNSET)
@@ -142,6 +141,7 @@ class InboxMessage:
             snoozed_until = datetime.datetime.fromisoformat(_snoozed_until)
 
         inbox_message = cls(
+            category=category,
             class_=class_,
             content=content,
             created_at=created_at,
@@ -150,7 +150,6 @@ class InboxMessage:
             state=state,
             actor=actor,
             brand=brand,
-            category=category,
             completed_actions=completed_actions,
             snoozed_until=snoozed_until,
         )

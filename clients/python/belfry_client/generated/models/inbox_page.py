@@ -23,7 +23,7 @@ class InboxPage:
         has_more (bool):
         last_event_id (str): Pass this as `Last-Event-ID` to the stream to receive every change after this page.
         unread (int): Number of unread messages that match `brand`, `app`, `class` and `category`, without snoozed ones.
-        next_cursor (str | Unset):
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[InboxMessage]

@@ -19,15 +19,11 @@ class MessageType4:
         kind (MessageType4Kind):
         text (str):
         blocks (str | Unset): The JSON text of the Block Kit blocks that Slack shows instead of `text`.
-        whatsapp (str | Unset): A WhatsApp message, as JSON text in the format of `content.whatsapp`. `text` is then its
-            free text, or the
-            values of its template, one on each line.
     """
 
     kind: MessageType4Kind
     text: str
     blocks: str | Unset = UNSET
-    whatsapp: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -36,8 +32,6 @@ class MessageType4:
         text = self.text
 
         blocks = self.blocks
-
-        whatsapp = self.whatsapp
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -49,8 +43,6 @@ class MessageType4:
         )
         if blocks is not UNSET:
             field_dict["blocks"] = blocks
-        if whatsapp is not UNSET:
-            field_dict["whatsapp"] = whatsapp
 
         return field_dict
 
@@ -63,13 +55,10 @@ class MessageType4:
 
         blocks = d.pop("blocks", UNSET)
 
-        whatsapp = d.pop("whatsapp", UNSET)
-
         message_type_4 = cls(
             kind=kind,
             text=text,
             blocks=blocks,
-            whatsapp=whatsapp,
         )
 
         message_type_4.additional_properties = d

@@ -22,7 +22,7 @@ class NotificationList:
     Attributes:
         data (list[Notification]):
         has_more (bool):
-        next_cursor (str | Unset): Send as `cursor` to get the next page. Present when `has_more` is true.
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[Notification]

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from ..models.message_type_3 import MessageType3
     from ..models.message_type_4 import MessageType4
     from ..models.message_type_5 import MessageType5
+    from ..models.message_type_6 import MessageType6
 
 
 T = TypeVar("T", bound="OutboxMessage")
@@ -28,8 +29,8 @@ class OutboxMessage:
         at (datetime.datetime):
         channel (str):
         delivery (str):
-        message (MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5): A rendered
-            message.
+        message (MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 |
+            MessageType6): A rendered message.
         notification (str):
         seen_token (str): The token that a real channel's payload carries. A device uses it to report that the message
             was seen.
@@ -42,7 +43,7 @@ class OutboxMessage:
     at: datetime.datetime
     channel: str
     delivery: str
-    message: MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5
+    message: MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | MessageType6
     notification: str
     seen_token: str
     send_key: str
@@ -57,6 +58,7 @@ class OutboxMessage:
         from ..models.message_type_2 import MessageType2  # noqa: PLC0415
         from ..models.message_type_3 import MessageType3  # noqa: PLC0415
         from ..models.message_type_4 import MessageType4  # noqa: PLC0415
+        from ..models.message_type_5 import MessageType5  # noqa: PLC0415
 
         at = self.at.isoformat()
 
@@ -74,6 +76,8 @@ class OutboxMessage:
         elif isinstance(self.message, MessageType3):
             message = self.message.to_dict()
         elif isinstance(self.message, MessageType4):
+            message = self.message.to_dict()
+        elif isinstance(self.message, MessageType5):
             message = self.message.to_dict()
         else:
             message = self.message.to_dict()
@@ -118,6 +122,7 @@ class OutboxMessage:
         from ..models.message_type_3 import MessageType3  # noqa: PLC0415
         from ..models.message_type_4 import MessageType4  # noqa: PLC0415
         from ..models.message_type_5 import MessageType5  # noqa: PLC0415
+        from ..models.message_type_6 import MessageType6  # noqa: PLC0415
 
         d = dict(src_dict)
         at = datetime.datetime.fromisoformat(d.pop("at"))
@@ -128,7 +133,7 @@ class OutboxMessage:
 
         def _parse_message(
             data: object,
-        ) -> MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5:
+        ) -> MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | MessageType6:
             try:
                 if not isinstance(data, dict):
                     raise TypeError()
@@ -169,11 +174,19 @@ class OutboxMessage:
                 return componentsschemas_message_type_4
             except TypeError, ValueError, AttributeError, KeyError:
                 pass
+            try:
+                if not isinstance(data, dict):
+                    raise TypeError()
+                componentsschemas_message_type_5 = MessageType5.from_dict(data)
+
+                return componentsschemas_message_type_5
+            except TypeError, ValueError, AttributeError, KeyError:
+                pass
             if not isinstance(data, dict):
                 raise TypeError()
-            componentsschemas_message_type_5 = MessageType5.from_dict(data)
+            componentsschemas_message_type_6 = MessageType6.from_dict(data)
 
-            return componentsschemas_message_type_5
+            return componentsschemas_message_type_6
 
         message = _parse_message(d.pop("message"))
 

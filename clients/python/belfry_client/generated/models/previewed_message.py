@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from ..models.message_type_3 import MessageType3
     from ..models.message_type_4 import MessageType4
     from ..models.message_type_5 import MessageType5
+    from ..models.message_type_6 import MessageType6
     from ..models.template_render_error import TemplateRenderError
 
 
@@ -28,16 +29,24 @@ class PreviewedMessage:
     Attributes:
         channel (str):
         error (None | TemplateRenderError | Unset):
-        message (MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | None |
-            Unset):
+        message (MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | MessageType6
+            | None | Unset):
         segments (int | None | Unset): For an SMS, the number of segments.
     """
 
     channel: str
     error: None | TemplateRenderError | Unset = UNSET
-    message: MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | None | Unset = (
-        UNSET
-    )
+    message: (
+        MessageType0
+        | MessageType1
+        | MessageType2
+        | MessageType3
+        | MessageType4
+        | MessageType5
+        | MessageType6
+        | None
+        | Unset
+    ) = UNSET
     segments: int | None | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -48,6 +57,7 @@ class PreviewedMessage:
         from ..models.message_type_3 import MessageType3  # noqa: PLC0415
         from ..models.message_type_4 import MessageType4  # noqa: PLC0415
         from ..models.message_type_5 import MessageType5  # noqa: PLC0415
+        from ..models.message_type_6 import MessageType6  # noqa: PLC0415
         from ..models.template_render_error import TemplateRenderError  # noqa: PLC0415
 
         channel = self.channel
@@ -74,6 +84,8 @@ class PreviewedMessage:
         elif isinstance(self.message, MessageType4):
             message = self.message.to_dict()
         elif isinstance(self.message, MessageType5):
+            message = self.message.to_dict()
+        elif isinstance(self.message, MessageType6):
             message = self.message.to_dict()
         else:
             message = self.message
@@ -108,6 +120,7 @@ class PreviewedMessage:
         from ..models.message_type_3 import MessageType3  # noqa: PLC0415
         from ..models.message_type_4 import MessageType4  # noqa: PLC0415
         from ..models.message_type_5 import MessageType5  # noqa: PLC0415
+        from ..models.message_type_6 import MessageType6  # noqa: PLC0415
         from ..models.template_render_error import TemplateRenderError  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -132,7 +145,17 @@ class PreviewedMessage:
 
         def _parse_message(
             data: object,
-        ) -> MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | None | Unset:
+        ) -> (
+            MessageType0
+            | MessageType1
+            | MessageType2
+            | MessageType3
+            | MessageType4
+            | MessageType5
+            | MessageType6
+            | None
+            | Unset
+        ):
             if data is None:
                 return data
             if isinstance(data, Unset):
@@ -185,8 +208,24 @@ class PreviewedMessage:
                 return componentsschemas_message_type_5
             except TypeError, ValueError, AttributeError, KeyError:
                 pass
+            try:
+                if not isinstance(data, dict):
+                    raise TypeError()
+                componentsschemas_message_type_6 = MessageType6.from_dict(data)
+
+                return componentsschemas_message_type_6
+            except TypeError, ValueError, AttributeError, KeyError:
+                pass
             return cast(
-                MessageType0 | MessageType1 | MessageType2 | MessageType3 | MessageType4 | MessageType5 | None | Unset,
+                MessageType0
+                | MessageType1
+                | MessageType2
+                | MessageType3
+                | MessageType4
+                | MessageType5
+                | MessageType6
+                | None
+                | Unset,
                 data,
             )
 

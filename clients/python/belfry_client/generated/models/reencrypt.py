@@ -18,13 +18,11 @@ class Reencrypt:
         delete_unreadable (str | Unset): The id of a lost key. Its records that cannot be decrypted are deleted
             permanently.
         dry_run (bool | Unset): Only count the records that need each key.
-        unencrypted_snapshots (bool | Unset): Store template snapshots unencrypted, as versions before 0.3 need.
     """
 
     cursor: str | Unset = UNSET
     delete_unreadable: str | Unset = UNSET
     dry_run: bool | Unset = UNSET
-    unencrypted_snapshots: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         cursor = self.cursor
@@ -32,8 +30,6 @@ class Reencrypt:
         delete_unreadable = self.delete_unreadable
 
         dry_run = self.dry_run
-
-        unencrypted_snapshots = self.unencrypted_snapshots
 
         field_dict: dict[str, Any] = {}
 
@@ -44,8 +40,6 @@ class Reencrypt:
             field_dict["delete_unreadable"] = delete_unreadable
         if dry_run is not UNSET:
             field_dict["dry_run"] = dry_run
-        if unencrypted_snapshots is not UNSET:
-            field_dict["unencrypted_snapshots"] = unencrypted_snapshots
 
         return field_dict
 
@@ -58,13 +52,10 @@ class Reencrypt:
 
         dry_run = d.pop("dry_run", UNSET)
 
-        unencrypted_snapshots = d.pop("unencrypted_snapshots", UNSET)
-
         reencrypt = cls(
             cursor=cursor,
             delete_unreadable=delete_unreadable,
             dry_run=dry_run,
-            unencrypted_snapshots=unencrypted_snapshots,
         )
 
         return reencrypt

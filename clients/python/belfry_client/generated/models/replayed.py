@@ -17,7 +17,7 @@ class Replayed:
     Attributes:
         has_more (bool):
         replayed (int): Number of deliveries that this call requeued.
-        next_cursor (str | Unset):
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     has_more: bool

@@ -34,7 +34,7 @@ class RowOnly:
             sms (bool | Unset):
             unaffected (list[str] | Unset): The class's categories that an opt-out does not cover. Any other, such as one
                 created later, inherits it.
-                Defaults to the class's current categories. Not allowed in a `PATCH`.
+                Defaults to those of the stored opt-out, or else the class's current categories. Not allowed in a `PATCH`.
             web_push (bool | Unset):
             webhook (bool | Unset):
             whatsapp (bool | Unset):

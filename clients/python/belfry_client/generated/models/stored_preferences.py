@@ -35,6 +35,7 @@ class StoredPreferences:
             general one.
         frequency (StoredPreferencesFrequency):
         recipient (str):
+        row_only (StoredPreferencesRowOnly): The settings in `categories` that apply to their own row only.
         brand (str | Unset): The workspace whose settings these are. Absent for the general ones.
         changed_at (datetime.datetime | Unset): When the preferences last changed. Absent if the recipient has none.
         changed_by (str | Unset): The public name of the API key that made the change, `page` if the recipient made it
@@ -43,8 +44,6 @@ class StoredPreferences:
             Not shown to the holder of a token.
         effective_quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
         quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
-        row_only (StoredPreferencesRowOnly | Unset): The settings in `categories` that apply to their own row only.
-            Absent before version 0.5.
         workspaces (list[str] | Unset): The workspaces in which the recipient has settings. Not shown to a token with a
             brand.
     """
@@ -55,12 +54,12 @@ class StoredPreferences:
     every: Switches
     frequency: StoredPreferencesFrequency
     recipient: str
+    row_only: StoredPreferencesRowOnly
     brand: str | Unset = UNSET
     changed_at: datetime.datetime | Unset = UNSET
     changed_by: str | Unset = UNSET
     effective_quiet_hours: QuietHours | Unset = UNSET
     quiet_hours: QuietHours | Unset = UNSET
-    row_only: StoredPreferencesRowOnly | Unset = UNSET
     workspaces: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -83,6 +82,8 @@ class StoredPreferences:
 
         recipient = self.recipient
 
+        row_only = self.row_only.to_dict()
+
         brand = self.brand
 
         changed_at: str | Unset = UNSET
@@ -99,10 +100,6 @@ class StoredPreferences:
         if not isinstance(self.quiet_hours, Unset):
             quiet_hours = self.quiet_hours.to_dict()
 
-        row_only: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.row_only, Unset):
-            row_only = self.row_only.to_dict()
-
         workspaces: list[str] | Unset = UNSET
         if not isinstance(self.workspaces, Unset):
             workspaces = self.workspaces
@@ -117,6 +114,7 @@ class StoredPreferences:
                 "every": every,
                 "frequency": frequency,
                 "recipient": recipient,
+                "row_only": row_only,
             }
         )
         if brand is not UNSET:
@@ -129,8 +127,6 @@ class StoredPreferences:
             field_dict["effective_quiet_hours"] = effective_quiet_hours
         if quiet_hours is not UNSET:
             field_dict["quiet_hours"] = quiet_hours
-        if row_only is not UNSET:
-            field_dict["row_only"] = row_only
         if workspaces is not UNSET:
             field_dict["workspaces"] = workspaces
 
@@ -169,6 +165,8 @@ class StoredPreferences:
 
         recipient = d.pop("recipient")
 
+        row_only = StoredPreferencesRowOnly.from_dict(d.pop("row_only"))
+
         brand = d.pop("brand", UNSET)
 
         _changed_at = d.pop("changed_at", UNSET)
@@ -194,13 +192,6 @@ class StoredPreferences:
         else:
             quiet_hours = QuietHours.from_dict(_quiet_hours)
 
-        _row_only = d.pop("row_only", UNSET)
-        row_only: StoredPreferencesRowOnly | Unset
-        if isinstance(_row_only, Unset):
-            row_only = UNSET
-        else:
-            row_only = StoredPreferencesRowOnly.from_dict(_row_only)
-
         workspaces = cast(list[str], d.pop("workspaces", UNSET))
 
         stored_preferences = cls(
@@ -210,12 +201,12 @@ class StoredPreferences:
             every=every,
             frequency=frequency,
             recipient=recipient,
+            row_only=row_only,
             brand=brand,
             changed_at=changed_at,
             changed_by=changed_by,
             effective_quiet_hours=effective_quiet_hours,
             quiet_hours=quiet_hours,
-            row_only=row_only,
             workspaces=workspaces,
         )
 

@@ -15,7 +15,7 @@ T = TypeVar("T", bound="StoredPreferencesRowOnly")
 
 @_attrs_define
 class StoredPreferencesRowOnly:
-    """The settings in `categories` that apply to their own row only. Absent before version 0.5."""
+    """The settings in `categories` that apply to their own row only."""
 
     additional_properties: dict[str, RowOnly] = _attrs_field(init=False, factory=dict)
 

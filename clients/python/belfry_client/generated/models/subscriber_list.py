@@ -22,8 +22,7 @@ class SubscriberList:
     Attributes:
         data (list[Subscriber]):
         has_more (bool):
-        next_cursor (str | Unset): Send this as `cursor` to continue. Present if `has_more` is true, which it can be
-            after a short page.
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[Subscriber]

@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
@@ -21,12 +21,12 @@ class TemplateList:
     Attributes:
         data (list[TemplateSummary]):
         has_more (bool):
-        next_cursor (None | str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[TemplateSummary]
     has_more: bool
-    next_cursor: None | str | Unset = UNSET
+    next_cursor: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -37,11 +37,7 @@ class TemplateList:
 
         has_more = self.has_more
 
-        next_cursor: None | str | Unset
-        if isinstance(self.next_cursor, Unset):
-            next_cursor = UNSET
-        else:
-            next_cursor = self.next_cursor
+        next_cursor = self.next_cursor
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -70,14 +66,7 @@ class TemplateList:
 
         has_more = d.pop("has_more")
 
-        def _parse_next_cursor(data: object) -> None | str | Unset:
-            if data is None:
-                return data
-            if isinstance(data, Unset):
-                return data
-            return cast(None | str | Unset, data)
-
-        next_cursor = _parse_next_cursor(d.pop("next_cursor", UNSET))
+        next_cursor = d.pop("next_cursor", UNSET)
 
         template_list = cls(
             data=data,

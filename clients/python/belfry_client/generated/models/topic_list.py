@@ -22,7 +22,7 @@ class TopicList:
     Attributes:
         data (list[Topic]):
         has_more (bool):
-        next_cursor (str | Unset): Send this as `cursor` to continue. Present if `has_more` is true.
+        next_cursor (str | Unset): Send as `cursor` to continue. Present when `has_more` is true.
     """
 
     data: list[Topic]

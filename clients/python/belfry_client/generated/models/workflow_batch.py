@@ -19,30 +19,28 @@ class WorkflowBatch:
     """Merges a recipient's runs that have the same key.
 
     Attributes:
-        window (str): A duration, or a time of day or cron expression in the recipient's time zone. With `windows`, it
-            is the first of them.
         drop_if (str | Unset): Items for which this condition holds when the batch closes are left out.
         drop_muted (bool | Unset): Leaves out the items whose topics the recipient has all muted or left, unless the
             trigger named the recipient.
         key (str | Unset): A template such as `{{ data.document }}`.
         max_items (int | Unset): The batch closes as soon as it has this many items. Defaults to 100.
         rebatch (bool | Unset): Also batches the items of an earlier batch step that has an `if`. Implied by `windows`.
+        window (str | Unset): A duration, or a time of day or cron expression in the recipient's time zone. `windows`
+            overrides it.
         windows (WorkflowBatchWindows | Unset): A window for each frequency. The recipient's frequency for the category
             of the next `send` step selects one, and
             `instant` skips the batch. A missing window defaults to the other.
     """
 
-    window: str
     drop_if: str | Unset = UNSET
     drop_muted: bool | Unset = UNSET
     key: str | Unset = UNSET
     max_items: int | Unset = UNSET
     rebatch: bool | Unset = UNSET
+    window: str | Unset = UNSET
     windows: WorkflowBatchWindows | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        window = self.window
-
         drop_if = self.drop_if
 
         drop_muted = self.drop_muted
@@ -53,17 +51,15 @@ class WorkflowBatch:
 
         rebatch = self.rebatch
 
+        window = self.window
+
         windows: dict[str, Any] | Unset = UNSET
         if not isinstance(self.windows, Unset):
             windows = self.windows.to_dict()
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update(
-            {
-                "window": window,
-            }
-        )
+        field_dict.update({})
         if drop_if is not UNSET:
             field_dict["drop_if"] = drop_if
         if drop_muted is not UNSET:
@@ -74,6 +70,8 @@ class WorkflowBatch:
             field_dict["max_items"] = max_items
         if rebatch is not UNSET:
             field_dict["rebatch"] = rebatch
+        if window is not UNSET:
+            field_dict["window"] = window
         if windows is not UNSET:
             field_dict["windows"] = windows
 
@@ -84,8 +82,6 @@ class WorkflowBatch:
         from ..models.workflow_batch_windows import WorkflowBatchWindows  # noqa: PLC0415
 
         d = dict(src_dict)
-        window = d.pop("window")
-
         drop_if = d.pop("drop_if", UNSET)
 
         drop_muted = d.pop("drop_muted", UNSET)
@@ -96,6 +92,8 @@ class WorkflowBatch:
 
         rebatch = d.pop("rebatch", UNSET)
 
+        window = d.pop("window", UNSET)
+
         _windows = d.pop("windows", UNSET)
         windows: WorkflowBatchWindows | Unset
         if isinstance(_windows, Unset):
@@ -104,12 +102,12 @@ class WorkflowBatch:
             windows = WorkflowBatchWindows.from_dict(_windows)
 
         workflow_batch = cls(
-            window=window,
             drop_if=drop_if,
             drop_muted=drop_muted,
             key=key,
             max_items=max_items,
             rebatch=rebatch,
+            window=window,
             windows=windows,
         )
 

@@ -19,10 +19,10 @@ class WorkflowDefinition:
     """A list of steps that runs once for each recipient of a trigger.
 
     Attributes:
-        class_ (str): The class of every `send` step that names neither a class nor a category. Defaults to that of
-            `category`.
         steps (list[WorkflowStep]):
         category (str | Unset): The category of every `send` step that names none. It implies its class.
+        class_ (str | Unset): The class of every `send` step that names neither a class nor a category. Defaults to that
+            of `category`.
         description (str | Unset):
         exit_on (list[str] | Unset): Events that end the recipient's run at any step, and cancel its unsent messages.
         keep_messages (bool | Unset): Whether cancelling a run spares the messages that it has accepted and that have
@@ -31,23 +31,23 @@ class WorkflowDefinition:
         zone (str | Unset): The IANA time zone of recipients whose own is unknown. Defaults to UTC.
     """
 
-    class_: str
     steps: list[WorkflowStep]
     category: str | Unset = UNSET
+    class_: str | Unset = UNSET
     description: str | Unset = UNSET
     exit_on: list[str] | Unset = UNSET
     keep_messages: bool | Unset = UNSET
     zone: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        class_ = self.class_
-
         steps = []
         for steps_item_data in self.steps:
             steps_item = steps_item_data.to_dict()
             steps.append(steps_item)
 
         category = self.category
+
+        class_ = self.class_
 
         description = self.description
 
@@ -63,12 +63,13 @@ class WorkflowDefinition:
 
         field_dict.update(
             {
-                "class": class_,
                 "steps": steps,
             }
         )
         if category is not UNSET:
             field_dict["category"] = category
+        if class_ is not UNSET:
+            field_dict["class"] = class_
         if description is not UNSET:
             field_dict["description"] = description
         if exit_on is not UNSET:
@@ -85,8 +86,6 @@ class WorkflowDefinition:
         from ..models.workflow_step import WorkflowStep  # noqa: PLC0415
 
         d = dict(src_dict)
-        class_ = d.pop("class")
-
         steps = []
         _steps = d.pop("steps")
         for steps_item_data in _steps:
@@ -95,6 +94,8 @@ class WorkflowDefinition:
             steps.append(steps_item)
 
         category = d.pop("category", UNSET)
+
+        class_ = d.pop("class", UNSET)
 
         description = d.pop("description", UNSET)
 
@@ -105,9 +106,9 @@ class WorkflowDefinition:
         zone = d.pop("zone", UNSET)
 
         workflow_definition = cls(
-            class_=class_,
             steps=steps,
             category=category,
+            class_=class_,
             description=description,
             exit_on=exit_on,
             keep_messages=keep_messages,

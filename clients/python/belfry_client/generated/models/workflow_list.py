@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
-from ..types import UNSET, Unset
-
 if TYPE_CHECKING:
     from ..models.workflow_draft_summary import WorkflowDraftSummary
     from ..models.workflow_view import WorkflowView
@@ -22,11 +20,11 @@ class WorkflowList:
 
     Attributes:
         data (list[WorkflowView]):
-        drafts (list[WorkflowDraftSummary] | Unset): The drafts, including those of workflows that were never published.
+        drafts (list[WorkflowDraftSummary]): The drafts, including those of workflows that were never published.
     """
 
     data: list[WorkflowView]
-    drafts: list[WorkflowDraftSummary] | Unset = UNSET
+    drafts: list[WorkflowDraftSummary]
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -35,22 +33,19 @@ class WorkflowList:
             data_item = data_item_data.to_dict()
             data.append(data_item)
 
-        drafts: list[dict[str, Any]] | Unset = UNSET
-        if not isinstance(self.drafts, Unset):
-            drafts = []
-            for drafts_item_data in self.drafts:
-                drafts_item = drafts_item_data.to_dict()
-                drafts.append(drafts_item)
+        drafts = []
+        for drafts_item_data in self.drafts:
+            drafts_item = drafts_item_data.to_dict()
+            drafts.append(drafts_item)
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
             {
                 "data": data,
+                "drafts": drafts,
             }
         )
-        if drafts is not UNSET:
-            field_dict["drafts"] = drafts
 
         return field_dict
 
@@ -67,14 +62,12 @@ class WorkflowList:
 
             data.append(data_item)
 
-        _drafts = d.pop("drafts", UNSET)
-        drafts: list[WorkflowDraftSummary] | Unset = UNSET
-        if _drafts is not UNSET:
-            drafts = []
-            for drafts_item_data in _drafts:
-                drafts_item = WorkflowDraftSummary.from_dict(drafts_item_data)
+        drafts = []
+        _drafts = d.pop("drafts")
+        for drafts_item_data in _drafts:
+            drafts_item = WorkflowDraftSummary.from_dict(drafts_item_data)
 
-                drafts.append(drafts_item)
+            drafts.append(drafts_item)
 
         workflow_list = cls(
             data=data,

@@ -11,7 +11,6 @@ from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.workflow_definition import WorkflowDefinition
-    from ..models.workflow_view_source import WorkflowViewSource
 
 
 T = TypeVar("T", bound="WorkflowView")
@@ -29,8 +28,6 @@ class WorkflowView:
         version (str): A hash of the definition.
         problems (list[str] | Unset): Templates that are not published, and invalid expressions that an earlier release
             accepted, each with its step.
-        source (WorkflowViewSource | Unset): The definition as it was written: without the `class`, `window` and
-            `timeout` that other fields imply.
         updated_at (datetime.datetime | Unset): When a stored workflow last changed.
         updated_by (str | Unset): The API key or dashboard user that changed it.
         warnings (list[str] | Unset): In the response to storing or publishing: steps that cannot work with this
@@ -42,7 +39,6 @@ class WorkflowView:
     origin: str
     version: str
     problems: list[str] | Unset = UNSET
-    source: WorkflowViewSource | Unset = UNSET
     updated_at: datetime.datetime | Unset = UNSET
     updated_by: str | Unset = UNSET
     warnings: list[str] | Unset = UNSET
@@ -60,10 +56,6 @@ class WorkflowView:
         problems: list[str] | Unset = UNSET
         if not isinstance(self.problems, Unset):
             problems = self.problems
-
-        source: dict[str, Any] | Unset = UNSET
-        if not isinstance(self.source, Unset):
-            source = self.source.to_dict()
 
         updated_at: str | Unset = UNSET
         if not isinstance(self.updated_at, Unset):
@@ -87,8 +79,6 @@ class WorkflowView:
         )
         if problems is not UNSET:
             field_dict["problems"] = problems
-        if source is not UNSET:
-            field_dict["source"] = source
         if updated_at is not UNSET:
             field_dict["updated_at"] = updated_at
         if updated_by is not UNSET:
@@ -101,7 +91,6 @@ class WorkflowView:
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.workflow_definition import WorkflowDefinition  # noqa: PLC0415
-        from ..models.workflow_view_source import WorkflowViewSource  # noqa: PLC0415
 
         d = dict(src_dict)
         definition = WorkflowDefinition.from_dict(d.pop("definition"))
@@ -113,13 +102,6 @@ class WorkflowView:
         version = d.pop("version")
 
         problems = cast(list[str], d.pop("problems", UNSET))
-
-        _source = d.pop("source", UNSET)
-        source: WorkflowViewSource | Unset
-        if isinstance(_source, Unset):
-            source = UNSET
-        else:
-            source = WorkflowViewSource.from_dict(_source)
 
         _updated_at = d.pop("updated_at", UNSET)
         updated_at: datetime.datetime | Unset
@@ -138,7 +120,6 @@ class WorkflowView:
             origin=origin,
             version=version,
             problems=problems,
-            source=source,
             updated_at=updated_at,
             updated_by=updated_by,
             warnings=warnings,

@@ -187,10 +187,9 @@ def sync_detailed(
 ) -> Response[AudienceTaken | Problem]:
     """Upload an audience
 
-     Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx
-    workbook, JSON
-    lines, a JSON array, or one address per line. It replaces the current audience once the upload is
-    complete; until
+     Upload a file of up to millions of rows: delimited text, an .xlsx workbook, JSON lines,
+    a JSON array, or one address per line. It replaces the current audience once the upload is complete;
+    until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
     and reported by line number. So are rows that have opted out, or whose consent is not understood:
@@ -272,10 +271,9 @@ def sync(
 ) -> AudienceTaken | Problem | None:
     """Upload an audience
 
-     Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx
-    workbook, JSON
-    lines, a JSON array, or one address per line. It replaces the current audience once the upload is
-    complete; until
+     Upload a file of up to millions of rows: delimited text, an .xlsx workbook, JSON lines,
+    a JSON array, or one address per line. It replaces the current audience once the upload is complete;
+    until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
     and reported by line number. So are rows that have opted out, or whose consent is not understood:
@@ -352,10 +350,9 @@ async def asyncio_detailed(
 ) -> Response[AudienceTaken | Problem]:
     """Upload an audience
 
-     Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx
-    workbook, JSON
-    lines, a JSON array, or one address per line. It replaces the current audience once the upload is
-    complete; until
+     Upload a file of up to millions of rows: delimited text, an .xlsx workbook, JSON lines,
+    a JSON array, or one address per line. It replaces the current audience once the upload is complete;
+    until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
     and reported by line number. So are rows that have opted out, or whose consent is not understood:
@@ -435,10 +432,9 @@ async def asyncio(
 ) -> AudienceTaken | Problem | None:
     """Upload an audience
 
-     Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx
-    workbook, JSON
-    lines, a JSON array, or one address per line. It replaces the current audience once the upload is
-    complete; until
+     Upload a file of up to millions of rows: delimited text, an .xlsx workbook, JSON lines,
+    a JSON array, or one address per line. It replaces the current audience once the upload is complete;
+    until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
     and reported by line number. So are rows that have opted out, or whose consent is not understood:

@@ -155,21 +155,19 @@ def sync_detailed(
 ) -> Response[Problem | StoredPreferences]:
     """Set a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
+     Replaces the stored opt-ins. Deliveries that are turned off end as `suppressed`: immediately if they
+    are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
-    keeps the settings
-    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
-    repeated unchanged stays
-    row-only if it was.
+    An opt-out that the request omits is kept. To lift one, set it to `true` or list it in `unset`. To
+    start afresh,
+    delete the preferences first. An omitted `frequency` or `quiet_hours` is kept too. Without
+    `row_only`, an entry of
+    `categories` that is repeated unchanged stays row-only if it was.
 
-    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
-    and it removes the
-    stored `quiet_hours` if it has none.
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored.
 
     Args:
         id (str):
@@ -210,21 +208,19 @@ def sync(
 ) -> Problem | StoredPreferences | None:
     """Set a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
+     Replaces the stored opt-ins. Deliveries that are turned off end as `suppressed`: immediately if they
+    are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
-    keeps the settings
-    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
-    repeated unchanged stays
-    row-only if it was.
+    An opt-out that the request omits is kept. To lift one, set it to `true` or list it in `unset`. To
+    start afresh,
+    delete the preferences first. An omitted `frequency` or `quiet_hours` is kept too. Without
+    `row_only`, an entry of
+    `categories` that is repeated unchanged stays row-only if it was.
 
-    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
-    and it removes the
-    stored `quiet_hours` if it has none.
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored.
 
     Args:
         id (str):
@@ -260,21 +256,19 @@ async def asyncio_detailed(
 ) -> Response[Problem | StoredPreferences]:
     """Set a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
+     Replaces the stored opt-ins. Deliveries that are turned off end as `suppressed`: immediately if they
+    are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
-    keeps the settings
-    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
-    repeated unchanged stays
-    row-only if it was.
+    An opt-out that the request omits is kept. To lift one, set it to `true` or list it in `unset`. To
+    start afresh,
+    delete the preferences first. An omitted `frequency` or `quiet_hours` is kept too. Without
+    `row_only`, an entry of
+    `categories` that is repeated unchanged stays row-only if it was.
 
-    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
-    and it removes the
-    stored `quiet_hours` if it has none.
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored.
 
     Args:
         id (str):
@@ -313,21 +307,19 @@ async def asyncio(
 ) -> Problem | StoredPreferences | None:
     """Set a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
+     Replaces the stored opt-ins. Deliveries that are turned off end as `suppressed`: immediately if they
+    are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
-    keeps the settings
-    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
-    repeated unchanged stays
-    row-only if it was.
+    An opt-out that the request omits is kept. To lift one, set it to `true` or list it in `unset`. To
+    start afresh,
+    delete the preferences first. An omitted `frequency` or `quiet_hours` is kept too. Without
+    `row_only`, an entry of
+    `categories` that is repeated unchanged stays row-only if it was.
 
-    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
-    and it removes the
-    stored `quiet_hours` if it has none.
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored.
 
     Args:
         id (str):

@@ -159,14 +159,6 @@ def sync_detailed(
     `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
     the class off.
 
-    A token's request with neither field is read as one from a screen of version 0.4. Channels under
-    `categories` then
-    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
-    its categories,
-    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
-    `"row_only": {}` to have
-    the request read like any other.
-
     Args:
         id (str):
         brand (str | Unset):
@@ -215,14 +207,6 @@ def sync(
     `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
     the class off.
 
-    A token's request with neither field is read as one from a screen of version 0.4. Channels under
-    `categories` then
-    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
-    its categories,
-    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
-    `"row_only": {}` to have
-    the request read like any other.
-
     Args:
         id (str):
         brand (str | Unset):
@@ -265,14 +249,6 @@ async def asyncio_detailed(
     switches, and
     `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
     the class off.
-
-    A token's request with neither field is read as one from a screen of version 0.4. Channels under
-    `categories` then
-    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
-    its categories,
-    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
-    `"row_only": {}` to have
-    the request read like any other.
 
     Args:
         id (str):
@@ -319,14 +295,6 @@ async def asyncio(
     switches, and
     `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
     the class off.
-
-    A token's request with neither field is read as one from a screen of version 0.4. Channels under
-    `categories` then
-    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
-    its categories,
-    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
-    `"row_only": {}` to have
-    the request read like any other.
 
     Args:
         id (str):

@@ -1,76 +1,58 @@
 from __future__ import annotations
 
-import datetime
 from collections.abc import Mapping
 from typing import Any, TypeVar
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
-from ..types import UNSET, Unset
+from ..models.message_type_6_kind import MessageType6Kind, check_message_type_6_kind
 
-T = TypeVar("T", bound="InboxToken")
+T = TypeVar("T", bound="MessageType6")
 
 
 @_attrs_define
-class InboxToken:
+class MessageType6:
     """
     Attributes:
-        expires_at (datetime.datetime):
-        recipient (str):
-        token (str): Send it as `Authorization: Bearer`, never in a URL.
-        brand (str | Unset):
+        kind (MessageType6Kind):
+        payload (str): JSON text in the format of `content.whatsapp`.
     """
 
-    expires_at: datetime.datetime
-    recipient: str
-    token: str
-    brand: str | Unset = UNSET
+    kind: MessageType6Kind
+    payload: str
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
-        expires_at = self.expires_at.isoformat()
+        kind: str = self.kind
 
-        recipient = self.recipient
-
-        token = self.token
-
-        brand = self.brand
+        payload = self.payload
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
             {
-                "expires_at": expires_at,
-                "recipient": recipient,
-                "token": token,
+                "kind": kind,
+                "payload": payload,
             }
         )
-        if brand is not UNSET:
-            field_dict["brand"] = brand
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         d = dict(src_dict)
-        expires_at = datetime.datetime.fromisoformat(d.pop("expires_at"))
+        kind = check_message_type_6_kind(d.pop("kind"))
 
-        recipient = d.pop("recipient")
+        payload = d.pop("payload")
 
-        token = d.pop("token")
-
-        brand = d.pop("brand", UNSET)
-
-        inbox_token = cls(
-            expires_at=expires_at,
-            recipient=recipient,
-            token=token,
-            brand=brand,
+        message_type_6 = cls(
+            kind=kind,
+            payload=payload,
         )
 
-        inbox_token.additional_properties = d
-        return inbox_token
+        message_type_6.additional_properties = d
+        return message_type_6
 
     @property
     def additional_keys(self) -> list[str]:
