@@ -144,7 +144,7 @@ impl ConfigReader {
         let Some(Value::Dict(_, built_in_classes)) = find(self.layers.defaults(), "classes") else {
             return String::new();
         };
-        let name = key.strip_prefix("classes.").filter(|name| !built_in_classes.contains_key(*name));
+        let name = key.strip_prefix("classes.").filter(|name| !built_in_classes.contains_key(name));
         let suggestion = name.and_then(|name| closest_match(name, built_in_classes.keys().map(String::as_str)));
         suggestion.map(|suggestion| format!("; did you mean [classes.{suggestion}]?")).unwrap_or_default()
     }
