@@ -1,7 +1,7 @@
 // The broadcasts API.
 import type { RenderedMessage } from "../ui/MessageView.svelte";
 import { fileUpload, get, request, toQueryString, UPLOAD_TIMEOUT_MS, type Page, type RequestOptions } from "./client";
-import type { Having, Narrowed, Schemas } from "./schema";
+import type { Narrowed, Schemas } from "./schema";
 
 export type RowProblem = Schemas["RowProblem"];
 
@@ -57,7 +57,7 @@ export const PREVIEW_COUNTS = [
   "gaps",
 ] as const;
 
-export type DryRun = Having<Schemas["BroadcastPreview"], "conflicting" | "gaps">;
+export type DryRun = Schemas["BroadcastPreview"];
 
 export const RESULT_COUNTS = ["sent", "waiting", "missed", "unknown", "not_wanted"] as const;
 

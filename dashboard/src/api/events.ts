@@ -1,9 +1,9 @@
 // Event sources, their routes, and the events that became dead letters.
 import { get, request, type Page } from "./client";
-import type { Having, Schemas } from "./schema";
+import type { Schemas } from "./schema";
 
 export type EventRoute = Schemas["EventRoute"];
-export type Source = Having<Schemas["EventSource"], "routes" | "unrouted_types">;
+export type Source = Schemas["EventSource"];
 export type EventMessage = Schemas["TestEvent"];
 export type RouteTestReport = Schemas["RouteTestReport"];
 export type DeadLetter = Schemas["DeadLetter"];

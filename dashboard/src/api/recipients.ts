@@ -3,7 +3,7 @@ import { groupsWhere } from "../ui/channels";
 import { get, request, unlessMissing, type Page, type RequestOptions } from "./client";
 import { emptyIfInvalid } from "./notifications";
 import type { Preferences } from "./preferences";
-import type { Having, Narrowed, Schemas } from "./schema";
+import type { Narrowed, Schemas } from "./schema";
 
 export interface RecipientRow {
   id: string;
@@ -30,7 +30,7 @@ export interface Addresses {
 
 export type Profile = Schemas["StoredRecipient"];
 export type Suppression = Schemas["Suppression"];
-export type Block = Narrowed<Having<Schemas["RecipientBlock"], "since" | "by">, { blocked: true }>;
+export type Block = Narrowed<Schemas["RecipientBlock"], { blocked: true; since: string; by: string }>;
 
 export interface Recipient {
   link: string;

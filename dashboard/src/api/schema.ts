@@ -5,6 +5,3 @@ export type Schemas = components["schemas"];
 
 /** `T` with more precise fields, where the document allows values that this release does not send. */
 export type Narrowed<T, Fields extends Partial<T>> = Omit<T, keyof Fields> & Fields;
-
-/** `T` with fields that the document calls optional, and that the dashboard always gets. */
-export type Having<T, Field extends keyof T> = T & Required<Pick<T, Field>>;

@@ -1,7 +1,7 @@
 // The API of workflows, their triggers and their runs.
 import { browserTimeZone } from "../ui/time-zones";
 import { get, request, toQueryString, unlessMissing, type Page, type RequestOptions } from "./client";
-import type { Having, Narrowed, Schemas } from "./schema";
+import type { Narrowed, Schemas } from "./schema";
 
 /** The workflow name of topic notifications, which have no definition. */
 export const TOPIC_WORKFLOW = "@topic";
@@ -11,18 +11,14 @@ export const testedWorkflow = (name: string): string | undefined => /^(.+)@test$
 
 export type StepKind = Exclude<keyof Schemas["WorkflowStep"], "name" | "if">;
 export type Send = Schemas["WorkflowSend"];
-export type WaitFor = Partial<Schemas["WorkflowWait"]>;
+export type WaitFor = Schemas["WorkflowWait"];
+/** An arm of a draft may have no `steps` yet. */
 export type Arm = Omit<Schemas["WorkflowArm"], "steps"> & { steps?: StepDefinition[] };
 export type Delay = Schemas["WorkflowDelayFields"];
-export type Batch = Partial<Schemas["WorkflowBatch"]>;
+export type Batch = Schemas["WorkflowBatch"];
 
-export type StepDefinition = Omit<Schemas["WorkflowStep"], "batch" | "branch" | "wait_for"> & {
-  batch?: Batch;
-  branch?: Arm[];
-  wait_for?: WaitFor;
-};
-
-export type Definition = Partial<Omit<Schemas["WorkflowDefinition"], "steps">> & { steps: StepDefinition[] };
+export type StepDefinition = Omit<Schemas["WorkflowStep"], "branch"> & { branch?: Arm[] };
+export type Definition = Omit<Schemas["WorkflowDefinition"], "steps"> & { steps: StepDefinition[] };
 export type Workflow = Schemas["WorkflowView"];
 export type DraftProblem = Schemas["WorkflowDraftProblem"];
 export type DraftSummary = Schemas["WorkflowDraftSummary"];
@@ -55,7 +51,7 @@ const pathOf = (name: string) => `/v1/workflows/${encodeURIComponent(name)}`;
 /** Asks for the times in a run's sentences in the browser's time zone, like all other times on the screen. */
 const runQuery = (cursor?: string) => toQueryString({ time_zone: browserTimeZone(), cursor });
 
-export const listWorkflows = () => request<Having<Schemas["WorkflowList"], "drafts">>("GET", "/v1/workflows");
+export const listWorkflows = () => request<Schemas["WorkflowList"]>("GET", "/v1/workflows");
 
 export const readWorkflow = (name: string, version?: string, options?: RequestOptions) =>
   unlessMissing(get<Workflow>(pathOf(name), { version }, options));

@@ -17,7 +17,7 @@
     return "";
   }
 
-  const lines = (values: Record<string, string> = {}) =>
+  const lines = (values: Record<string, string>) =>
     Object.entries(values)
       .map(([name, value]) => `${name}: ${value}`)
       .join("\n");

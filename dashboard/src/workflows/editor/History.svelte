@@ -52,7 +52,10 @@
   }
 </script>
 
-{#snippet content()}{#if compared}<ChangeList before={draft.live?.definition} after={compared.definition} />{/if}{/snippet}
+{#snippet content()}{#if compared}<ChangeList
+      before={draft.live?.definition}
+      after={compared.definition}
+    />{/if}{/snippet}
 
 <Load from={() => listVersions(draft.name)}>
   {#snippet children(rows: Version[])}
