@@ -17,7 +17,6 @@ use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::RenderRules;
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, Destinations, InlineMessage, RenderInputs};
-use belfry_templates::push::PushFormat;
 use serde_json::value::RawValue;
 
 use super::brand::read_brand;
@@ -238,9 +237,6 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         if self.push_types.values().copied().chain(self.inline_push_type).any(PushType::is_call) {
             submission.call_channels =
                 submission.slots.iter().map(|slot| slot.channel).filter(|channel| channel.is_push()).collect();
-        }
-        if self.push_types.into_values().any(PushType::needs_fourth_format) {
-            submission.inputs.push_format = PushFormat::V4;
         }
         // The trigger's response or the broadcast's preview has already reported these.
         if !self.context.is_accepted_work || self.context.is_preview {

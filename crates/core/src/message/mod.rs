@@ -253,12 +253,6 @@ impl PushType {
     pub const fn is_call(self) -> bool {
         matches!(self, Self::Voip | Self::PushToTalk)
     }
-
-    /// Whether a push of this type is stored with the fourth push format.
-    #[must_use]
-    pub const fn needs_fourth_format(self) -> bool {
-        matches!(self, Self::Widgets | Self::Controls)
-    }
 }
 
 /// Push options that are not part of the body.

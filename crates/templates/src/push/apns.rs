@@ -14,9 +14,7 @@ pub fn build_request(push: &ValidPush<'_>) -> (Json, PushType) {
     let body = build_body(push, false);
     let is_background = match push.format {
         PushFormat::V1 => push.is_background(),
-        PushFormat::V2 | PushFormat::V3 | PushFormat::V4 => {
-            push.is_background_on_apple(body.get("aps").is_some_and(is_displayed))
-        }
+        PushFormat::V2 | PushFormat::V3 => push.is_background_on_apple(body.get("aps").is_some_and(is_displayed)),
     };
     if is_background {
         (build_body(push, true), PushType::Background)

@@ -301,7 +301,7 @@ impl PushValidator {
     fn check_background(&mut self, push: &Json, format: PushFormat) {
         let visible_fields: &[&str] = match format {
             PushFormat::V1 => &["title", "body", "badge", "sound"],
-            PushFormat::V2 | PushFormat::V3 | PushFormat::V4 => &VISIBLE_FIELDS,
+            PushFormat::V2 | PushFormat::V3 => &VISIBLE_FIELDS,
         };
         if push.get_path(&["apns", "push_type"]) == Some(&Json::Text("background".into()))
             && (has_any_member(push, visible_fields) || push.get("badge_from").is_some())

@@ -72,10 +72,9 @@ pub enum PushFormat {
     V1,
     /// Decides whether a push is visible separately for each platform, after that platform's overrides are applied.
     V2,
-    /// A badge without text shows no notification through FCM.
+    /// A badge without text shows no notification through FCM. Releases 0.7 and 0.8 stored it as `v4` for some types.
+    #[serde(alias = "v4")]
     V3,
-    /// The same rules, for a push whose type version 0.6 does not know.
-    V4,
 }
 
 impl PushFormat {
