@@ -112,7 +112,7 @@ impl LinkSealer {
     }
 
     pub(super) fn freeze_tracking(&self, policy: &Policy, track: Track) -> Tracking {
-        let rules = RenderRules::PREVIOUS;
+        let rules = RenderRules::CURRENT;
         Tracking { track, base: policy.links.base_url.clone(), key: self.current_key(policy).id().to_string(), rules }
     }
 

@@ -53,8 +53,8 @@ pub struct ValidationContext<'a> {
     pub categories: &'a CategoryStore,
     /// Whether the request is part of an accepted trigger or broadcast, which outlives its category.
     pub is_accepted_work: bool,
-    /// Whether an earlier release accepted that trigger or broadcast, which then renders as it did there.
-    pub keeps_previous_rules: bool,
+    /// Whether a release before 0.8 accepted that trigger or broadcast, which then renders as it did there.
+    pub keeps_rules_v5: bool,
     /// Whether the request is only previewed, which leaves time to inspect its messages.
     pub is_preview: bool,
     /// Overrides the class's escalation.
@@ -86,7 +86,7 @@ impl<'a> ValidationContext<'a> {
     }
 
     const fn render_rules(&self) -> RenderRules {
-        if self.keeps_previous_rules { RenderRules::PREVIOUS } else { RenderRules::CURRENT }
+        if self.keeps_rules_v5 { RenderRules::V5 } else { RenderRules::CURRENT }
     }
 
     fn is_digest_class(&self, class: &Class) -> bool {
@@ -104,7 +104,7 @@ impl<'a> ValidationContext<'a> {
         if let Some(inline) = source.inline_content_mut() {
             inline.whatsapp.take_if(|_| slots.iter().all(|slot| slot.channel != ChannelKind::WhatsApp));
             if inline.html.is_some() && inline.text.is_none() {
-                inline.rules = RenderRules::PREVIOUS;
+                inline.rules = RenderRules::CURRENT;
             }
         }
         let ParsedRecipient { mut to, locale, time_zone } = recipient;

@@ -25,14 +25,12 @@ pub enum RenderRules {
     V4,
     /// A person's attributes mean what they do in a workflow's condition, and a webhook's body names the recipient.
     V5,
-    /// A number with an exponent prints as a decimal, and an undefined `zone=` is an error. Needs store format 0.8.
+    /// A number with an exponent prints as a decimal, and an undefined `zone=` is an error.
     V6,
 }
 
 impl RenderRules {
     pub const CURRENT: Self = Self::V6;
-    /// The rules of the previous release. Inline content and tracking have not changed since, so they store these.
-    pub const PREVIOUS: Self = Self::V5;
 
     #[must_use]
     pub fn is_default(&self) -> bool {

@@ -70,7 +70,7 @@ pub struct RowIntent<'a> {
     /// The time to which the broadcast's rate postpones the row.
     pub send_at: Option<UnixMs>,
     pub is_preview: bool,
-    pub keeps_previous_rules: bool,
+    pub keeps_rules_v5: bool,
 }
 
 /// What a workflow's `send` step has besides its request.
@@ -80,7 +80,7 @@ pub struct StepIntent<'a> {
     pub waiter: Option<Waiter>,
     pub actors: &'a People,
     pub traceparent: Option<&'a str>,
-    pub keeps_previous_rules: bool,
+    pub keeps_rules_v5: bool,
 }
 
 impl IntakeService {
@@ -172,13 +172,13 @@ impl IntakeService {
         context: RequestContext<'_>,
         node: &Node<'_>,
     ) -> Candidate {
-        let StepIntent { id, mut origin, waiter, actors, traceparent, keeps_previous_rules } = step;
+        let StepIntent { id, mut origin, waiter, actors, traceparent, keeps_rules_v5 } = step;
         let via = EntryPoint::Workflow;
         let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
         let policy = (self.platform.policy)();
         let validation = ValidationContext {
             people: Some(actors),
-            keeps_previous_rules,
+            keeps_rules_v5,
             ..self.validation_context(&policy, context, self.platform.clock.now())
         };
         let mut candidate = self.validate_and_plan((id, via), validation, &arrival, node, None).await;
@@ -266,7 +266,7 @@ impl IntakeService {
         context: RequestContext<'_>,
         node: &Node<'_>,
     ) -> Candidate {
-        let RowIntent { id, arrival, cells, data, people, send_at, is_preview, keeps_previous_rules } = row;
+        let RowIntent { id, arrival, cells, data, people, send_at, is_preview, keeps_rules_v5 } = row;
         let policy = (self.platform.policy)();
         let validation = ValidationContext {
             cells,
@@ -274,7 +274,7 @@ impl IntakeService {
             people,
             send_at,
             is_preview,
-            keeps_previous_rules,
+            keeps_rules_v5,
             ..self.validation_context(&policy, context, self.platform.clock.now())
         };
         self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None).await
@@ -353,7 +353,7 @@ impl IntakeService {
             link_sealer: &self.link_sealer,
             categories: &self.directory.categories,
             is_accepted_work: false,
-            keeps_previous_rules: false,
+            keeps_rules_v5: false,
             is_preview: false,
             escalation: None,
             cells: None,

@@ -310,7 +310,7 @@ impl RowService {
             people: people.as_ref(),
             send_at: reserved_at,
             is_preview: content.is_preview,
-            keeps_previous_rules: !broadcast.has_rules_v6,
+            keeps_rules_v5: !broadcast.has_rules_v6,
         });
         let mut candidate = self.intake.prepare_derived(intent, context, &node).await;
         let rejection = if let Some(reason) = row.removal_reason() {

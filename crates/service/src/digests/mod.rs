@@ -524,7 +524,7 @@ fn digest_inputs(newest: &DigestItem, items: &[DigestItem]) -> Option<(RenderInp
     let ContentSource::Template { template, rules, .. } = merged_inputs.source else { return None };
     // An item was checked only against its own rules.
     let rules_of = |item: &DigestItem| match RenderInputs::from_stored(&item.inputs_json).ok()?.source {
-        ContentSource::Template { rules, .. } => Some(rules.max(RenderRules::PREVIOUS)),
+        ContentSource::Template { rules, .. } => Some(rules.max(RenderRules::V5)),
         ContentSource::Inline(_) => None,
     };
     let rules = items.iter().filter_map(rules_of).fold(rules, Ord::min);

@@ -121,13 +121,13 @@ impl SendPreparer<'_> {
         let actors = &actors_of(run.sources().iter().map(|trigger| &trigger.content)).with_steps(results);
         let waiter = run.trigger.workflow.waiter(run.id(), pending.step);
         let traceparent = content.traceparent.as_deref();
-        let keeps_previous_rules = run.sources().iter().any(|trigger| !trigger.content.has_rules_v6);
+        let keeps_rules_v5 = run.sources().iter().any(|trigger| !trigger.content.has_rules_v6);
         let prepare = |json: String, mut skipped_channels: SkippedChannels| async move {
             skipped_channels.extend(skipped.clone());
             let name = run.trigger.state.workflow.clone();
             let sources = Some(run.message_sources());
             let origin = WorkflowOrigin { name, run: run.id(), step: step_name.to_owned(), skipped_channels, sources };
-            let step = StepIntent { id: pending.id, origin, waiter, actors, traceparent, keeps_previous_rules };
+            let step = StepIntent { id: pending.id, origin, waiter, actors, traceparent, keeps_rules_v5 };
             self.intake.prepare_derived(DerivedIntent::Step(step), context, &parse_step_request(&json)).await
         };
         Some(request.validate_with(prepare, Candidate::problems).await)
