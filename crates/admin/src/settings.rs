@@ -2,7 +2,6 @@
 //! all the others and written by one compare-and-set.
 
 use std::collections::BTreeMap;
-use std::collections::BTreeSet;
 
 use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::ports::documents::{DocumentKey, DocumentPart};
@@ -25,9 +24,6 @@ pub struct StoredSettings {
     pub revision: u64,
     /// By dotted key, such as `providers.main`.
     pub entries: BTreeMap<String, StoredEntry>,
-    /// Version 0.4 sends for real from an environment that is neither configured nor listed here.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub removed_environments: BTreeSet<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -52,6 +52,10 @@ impl SettingsHost for LiveConfig {
         own.chain(others.map(|warning| (false, warning))).map(to_view).collect()
     }
 
+    fn has_own_environment(&self, name: &str) -> bool {
+        self.current().file_config.has_own_environment(name)
+    }
+
     async fn entries(&self) -> Result<Vec<SettingView>, StoreError> {
         self.refresh_settings().await?;
         let current = self.current();

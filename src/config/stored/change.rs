@@ -55,10 +55,6 @@ impl Config {
         match (key.section, previous, is_deletion) {
             (Section::Providers, None, false) => before.use_first_provider(&mut changed, &key.name),
             (Section::Providers, Some(_), true) => remove_from_channels(&mut changed, &key.name),
-            (Section::Environments, Some(_), true) if !self.has_own_environment(&key.name) => {
-                changed.removed_environments.insert(key.name.clone());
-            }
-            (Section::Environments, _, false) => drop(changed.removed_environments.remove(&key.name)),
             _ => {}
         }
         if changed.is_too_large() {

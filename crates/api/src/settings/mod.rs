@@ -183,7 +183,7 @@ async fn change(
             })?;
         match (revision(&stored), revision(&changed), precondition) {
             (None, None, _) => return Ok(ChangeOutcome::new(None, None)),
-            (Some(_), None, _) => require_unused(api, key, &changed).await?,
+            (Some(_), None, _) => require_unused(api, key).await?,
             (old, Some(new), Some(precondition)) if !precondition.allows(old.as_ref(), &new) => {
                 return Err(Precondition::failure());
             }
@@ -199,7 +199,7 @@ async fn change(
 }
 
 /// Refuses to delete a provider, class or environment that is still in use.
-async fn require_unused(api: &Api, key: &EntryKey, changed: &StoredSettings) -> Result<(), Problem> {
+async fn require_unused(api: &Api, key: &EntryKey) -> Result<(), Problem> {
     let detail = match key.section {
         // A provider of the same name in the file stays.
         Section::Providers if find_entry(api, key).await?.read_only.is_none() => {
@@ -219,7 +219,7 @@ async fn require_unused(api: &Api, key: &EntryKey, changed: &StoredSettings) -> 
             (is_only_stored && api.call_store("settings", admin.may_have_waiting_deliveries(&key.name)).await?)
                 .then(|| format!("{key} has waiting deliveries, or too many wait to rule that out. Cancel them, or delete it later."))
         }
-        Section::Environments if changed.removed_environments.contains(&key.name) => {
+        Section::Environments if !api.deps.settings.has_own_environment(&key.name) => {
             let keys = api.call_store("settings", api.deps.api_keys.list()).await?;
             let count =
                 keys.iter().filter(|api_key| api_key.environment == key.name && api_key.revoked_at.is_none()).count();

@@ -23,6 +23,8 @@ pub trait SettingsHost: Send + Sync + 'static {
     fn is_editable(&self) -> bool;
     fn forms(&self) -> Vec<SettingForm>;
     fn warnings(&self) -> Vec<SettingWarning>;
+    /// Whether the environment exists without a stored entry.
+    fn has_own_environment(&self, name: &str) -> bool;
     /// Applies the stored settings if they have changed, and returns every entry.
     async fn entries(&self) -> Result<Vec<SettingView>, StoreError>;
     /// Returns the settings that a change starts from: the stored ones, or those that this node has kept if the store

@@ -30,6 +30,10 @@ impl SettingsHost for UncheckedSettings {
         Vec::new()
     }
 
+    fn has_own_environment(&self, _: &str) -> bool {
+        true
+    }
+
     async fn entries(&self) -> Result<Vec<SettingView>, StoreError> {
         let settings = StoredSettings::load(&self.0).await?;
         let keys = settings.entries.keys().filter_map(|key| key.split_once('.'));
