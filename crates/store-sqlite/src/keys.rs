@@ -8,7 +8,6 @@ use belfry_domain::UnixMs;
 use rusqlite::{OptionalExtension, Row, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::raw::snapshot_column;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
@@ -52,7 +51,7 @@ impl SqliteCore {
     /// As [`SqliteCore::create_key`].
     pub fn store_template(&mut self, now: UnixMs, version: &str, template: &RawValue) -> Result<()> {
         // Overwrite the files, because older Belfry versions stored attachments inline in them.
-        let row = params![version, snapshot_column(&template.body), now.0, self.session];
+        let row = params![version, template.body, now.0, self.session];
         let id: i64 = self.conn.prepare_cached(sql::PUT_TEMPLATE)?.query_row(row, |row| row.get(0))?;
         // Attachment holders that are templates have negated ids, to distinguish them from notifications.
         self.detach(-id)?;

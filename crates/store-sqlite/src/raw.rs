@@ -3,17 +3,11 @@
 use belfry_core::crypto::identities::{ciphertext_in_profile, profile_prefix};
 use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
-use rusqlite::types::ValueRef;
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
 use crate::read::ReadQueries;
 use crate::sql;
-
-/// Returns a snapshot's body as text, which older versions need, unless it is ciphertext.
-pub(super) fn snapshot_column(body: &[u8]) -> ValueRef<'_> {
-    if str::from_utf8(body).is_ok() { ValueRef::Text(body) } else { ValueRef::Blob(body) }
-}
 
 impl ReadQueries<'_> {
     pub(super) fn scan_raw(&self, collection: Collection, cursor: ScanCursor, limit: u16) -> Result<ScanPage> {
@@ -59,7 +53,7 @@ impl SqliteCore {
     }
 
     fn rewrite_snapshot(&self, entry: &RawEntry, value: &RawValue) -> Result<bool> {
-        let row = params![entry.id, entry.stamp, snapshot_column(&value.body)];
+        let row = params![entry.id, entry.stamp, value.body];
         let id = self.conn.prepare_cached(sql::REWRITE_TEMPLATE)?.query_row(row, |row| row.get::<_, i64>(0));
         let Some(id) = id.optional()? else { return Ok(false) };
         self.detach(-id)?;
