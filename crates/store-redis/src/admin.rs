@@ -14,7 +14,7 @@ use crate::client::{ScriptCall, WaitFor};
 use crate::codec::{Result, corrupt};
 use crate::raw::snapshot_args;
 use crate::replies;
-use crate::store::{LAYOUT_VERSION, LAYOUT_WITH_MARKERS, RedisStore, decimal_arg, signed_arg};
+use crate::store::{LAYOUT_WITH_MARKERS, RedisStore, decimal_arg, signed_arg};
 
 /// A template that no node has used for this long is deleted. This is longer than a notification can be scheduled ahead
 /// (90 days), retried and retained.
@@ -115,7 +115,7 @@ impl InstallationStore for RedisStore {
     }
 
     async fn set_marker(&self, marker: Marker, value: Option<String>) -> Result<()> {
-        let mut args = vec![decimal_arg(LAYOUT_VERSION), decimal_arg(LAYOUT_WITH_MARKERS), marker.name().into()];
+        let mut args = vec![decimal_arg(LAYOUT_WITH_MARKERS), marker.name().into()];
         args.extend(value.map(String::into_bytes));
         self.run_marker_op("set_marker", args, WaitFor::Durable).await.map(drop)
     }

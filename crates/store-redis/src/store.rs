@@ -37,7 +37,7 @@ use crate::{recovery, replies};
 
 /// Version of the data layout that the scripts write.
 pub(super) const LAYOUT_VERSION: u64 = 2;
-/// The same layout, while a [marker](belfry_core::ports::markers) is set.
+/// The same layout, once a [marker](belfry_core::ports::markers) has been set.
 pub(super) const LAYOUT_WITH_MARKERS: u64 = 3;
 pub(super) const SUPPORTED_LAYOUTS: [u64; 2] = [LAYOUT_VERSION, LAYOUT_WITH_MARKERS];
 

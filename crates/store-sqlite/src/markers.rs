@@ -7,7 +7,7 @@ use rusqlite::{Connection, OpenFlags};
 
 use crate::database::{Result, SqliteCore};
 use crate::read::ReadQueries;
-use crate::schema::{VERSION, VERSION_WITH_MARKERS};
+use crate::schema::VERSION_WITH_MARKERS;
 use crate::sql;
 
 /// Returns the markers of a database that a server may have locked, or `None` if they cannot be read.
@@ -25,8 +25,7 @@ impl SqliteCore {
             Some(value) => self.conn.execute(sql::PUT_META, [&key, value])?,
             None => self.conn.execute(sql::DROP_MARKER, [&key])?,
         };
-        let version = if self.reads().markers()?.is_empty() { VERSION } else { VERSION_WITH_MARKERS };
-        Ok(self.conn.pragma_update(None, "user_version", version)?)
+        Ok(self.conn.pragma_update(None, "user_version", VERSION_WITH_MARKERS)?)
     }
 }
 

@@ -17,7 +17,7 @@ use crate::tables::{COMPATIBLE_INDEXES, COMPATIBLE_TABLES, FULL_SCHEMA};
 
 /// Version of the layout in [`super::tables`]. An older Belfry rejects a newer file.
 pub const VERSION: i64 = 15;
-/// The same tables, while a [marker](belfry_core::ports::markers) is set.
+/// The same tables, once a [marker](belfry_core::ports::markers) has been set.
 pub const VERSION_WITH_MARKERS: i64 = 16;
 
 /// `BELF`: distinguishes Belfry's files from other programs' SQLite files.

@@ -1,4 +1,4 @@
-//! Facts about a whole store that a node must understand before it uses the store. While a marker is set, the store has
+//! Facts about a whole store that a node must understand before it uses the store. Once a marker is set, the store has
 //! a layout version that releases before 0.3 refuse.
 
 use std::collections::BTreeMap;

@@ -27,13 +27,12 @@ end
 
 local function markers() return call('HGETALL', root .. 'markers') end
 
--- ARGV[2], ARGV[3]: the layout versions without and with markers. ARGV[4]: name. ARGV[5]: value, or none to remove it.
+-- ARGV[2]: the layout version with markers. ARGV[3]: name. ARGV[4]: value, or none to remove it.
 local function set_marker()
-  if ARGV[5] then call('HSET', root .. 'markers', ARGV[4], ARGV[5]) else call('HDEL', root .. 'markers', ARGV[4]) end
-  local all = markers()
+  if ARGV[4] then call('HSET', root .. 'markers', ARGV[3], ARGV[4]) else call('HDEL', root .. 'markers', ARGV[3]) end
   -- A missing layout must stay missing, so that `restore_installation` notices the loss.
-  if call('HEXISTS', KEYS[1], 'layout') == 1 then call('HSET', KEYS[1], 'layout', all[1] and ARGV[3] or ARGV[2]) end
-  return all
+  if call('HEXISTS', KEYS[1], 'layout') == 1 then call('HSET', KEYS[1], 'layout', ARGV[2]) end
+  return markers()
 end
 
 -- Restores lost installation data from what a node remembers, and records that the API keys were lost with it. ARGV[4]:
