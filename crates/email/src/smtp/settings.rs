@@ -11,6 +11,7 @@ use belfry_core::tls::{client_config_builder, system_roots};
 use belfry_provider_kit::kind::RetainedState;
 use belfry_provider_kit::oauth2::OAuth2Config;
 use belfry_provider_kit::setting::{CA_SETTING, ConfigError, config_error, zero_value_errors};
+use percent_encoding::percent_decode_str;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use secrecy::ExposeSecret as _;
@@ -210,22 +211,10 @@ impl MailServerUrl {
     }
 }
 
-fn percent_decode(text: &str) -> Result<String, String> {
-    let mut out = Vec::with_capacity(text.len());
-    let mut bytes = text.bytes();
-    let invalid_encoding_error = || "has a user name that is not valid percent-encoded UTF-8".to_owned();
-    while let Some(byte) = bytes.next() {
-        if byte != b'%' {
-            out.push(byte);
-            continue;
-        }
-        let mut next_digit =
-            || bytes.next().and_then(|hex| char::from(hex).to_digit(16)).ok_or_else(invalid_encoding_error);
-        let (high, low) = (next_digit()?, next_digit()?);
-        out.push(u8::try_from(high * 16 + low).map_err(|_| invalid_encoding_error())?);
-    }
-    let text = String::from_utf8(out).map_err(|_| invalid_encoding_error())?;
-    if text.is_empty() || text.chars().any(char::is_control) { Err(invalid_encoding_error()) } else { Ok(text) }
+fn percent_decode(text: &str) -> Result<String, &'static str> {
+    let user = percent_decode_str(text).decode_utf8().ok();
+    let user = user.filter(|user| !user.is_empty() && !user.contains(char::is_control));
+    user.map(String::from).ok_or("has a user name that is not valid percent-encoded UTF-8")
 }
 
 pub(super) fn read_setting_file(key: &'static str, file: &Path) -> Result<String, ConfigError> {
