@@ -7,6 +7,7 @@
 //! Each request has one recipient, as each SMTP transaction does. Nothing here repeats a request that may have had an
 //! effect.
 
+mod api_key_config;
 mod email;
 mod kind;
 pub mod limits;
@@ -23,6 +24,7 @@ use belfry_provider_kit::https::{HttpsClient, HttpsResponse};
 use bytes::Bytes;
 use http::Request;
 
+pub(crate) use self::api_key_config::{api_key_config, api_key_config_methods};
 pub use self::email::{ApiEmail, ApiMailbox};
 pub use self::kind::{CommonSettings, EmailApiConfig, EmailApiKind};
 pub use self::verdict::{Classification, Verdict};

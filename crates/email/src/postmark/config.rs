@@ -1,73 +1,25 @@
 //! `[providers.<name>]` with `kind = "postmark"`.
 
-use std::path::PathBuf;
-
-use belfry_provider_kit::https::{HttpsTimeouts, common};
-use belfry_provider_kit::kind::{BuildContext, SecretLoader};
+use belfry_provider_kit::kind::BuildContext;
 use belfry_provider_kit::setting::{ConfigError, config_error};
-use http::Uri;
-use secrecy::SecretString;
-use serde::{Deserialize, Serialize};
 
 use super::PostmarkApi;
-use crate::http_api::request::{ApiKey, KeyScheme, endpoint};
-use crate::http_api::{CommonSettings, EmailApiConfig};
-use crate::receipts::config::ReceiptsConfig;
+use crate::http_api::request::{ApiKey, KeyScheme};
+use crate::http_api::{EmailApiConfig, api_key_config, api_key_config_methods};
 
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct PostmarkConfig {
-    /// File with the server's API token.
-    #[serde(default)]
-    pub api_key_file: Option<PathBuf>,
-    /// Loaded from `api_key_file` or set by an environment variable. Never printed.
-    #[serde(default, skip_serializing)]
-    pub api_key: Option<SecretString>,
-    /// `Name <address>`: the From of messages that specify none.
-    pub from: String,
-    /// The id of the message stream. Defaults to `outbound`, the server's transactional stream.
-    #[serde(default)]
-    pub message_stream: Option<String>,
-    /// Base URL. Defaults to Postmark's.
-    #[serde(default)]
-    pub url: Option<String>,
-    /// PEM file with additional trusted root certificates.
-    #[serde(default)]
-    pub ca_file: Option<PathBuf>,
-    /// Loaded from `ca_file` or set inline.
-    #[serde(default, skip_serializing)]
-    pub ca: Option<String>,
-    /// Maximum number of concurrent requests.
-    #[serde(default = "common::default_connections")]
-    pub connections: u16,
-    #[serde(default)]
-    pub timeouts: HttpsTimeouts,
-    #[serde(default)]
-    pub receipts: Option<ReceiptsConfig>,
+api_key_config! {
+    /// The API key is the server's API token.
+    pub struct PostmarkConfig {
+        /// The id of the message stream. Defaults to `outbound`, the server's transactional stream.
+        #[serde(default)]
+        pub message_stream: Option<String>,
+    }
 }
 
 impl EmailApiConfig for PostmarkConfig {
     type Api = PostmarkApi;
 
-    fn common(&self) -> CommonSettings<'_> {
-        CommonSettings {
-            url: self.base_url().to_owned(),
-            from: &self.from,
-            ca: self.ca.as_deref(),
-            ca_file: self.ca_file.as_deref(),
-            connections: self.connections,
-            timeouts: &self.timeouts,
-            receipts: self.receipts.as_ref(),
-        }
-    }
-
-    fn load_secrets(&mut self, loader: &mut dyn SecretLoader) {
-        loader.load_text("ca", &mut self.ca, self.ca_file.as_deref());
-        loader.load_secret("api_key", &mut self.api_key, self.api_key_file.as_deref());
-        if let Some(receipts) = &mut self.receipts {
-            receipts.load_secrets(loader);
-        }
-    }
+    api_key_config_methods!();
 
     fn api_errors(&self) -> Vec<ConfigError> {
         [self.parse_key().err(), self.uri("").err(), self.parse_stream().err()].into_iter().flatten().collect()
@@ -89,10 +41,6 @@ impl EmailApiConfig for PostmarkConfig {
 impl PostmarkConfig {
     fn base_url(&self) -> &str {
         self.url.as_deref().unwrap_or("https://api.postmarkapp.com")
-    }
-
-    fn uri(&self, path: &str) -> Result<Uri, ConfigError> {
-        endpoint(self.base_url(), path)
     }
 
     fn parse_key(&self) -> Result<ApiKey, ConfigError> {
