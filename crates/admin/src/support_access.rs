@@ -1,5 +1,4 @@
-//! What an admin has allowed the support role beyond its usual permissions. It is kept apart from the users, so that
-//! earlier releases can still read those.
+//! What an admin has allowed the support role beyond its usual permissions.
 
 use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::ports::StoreError;

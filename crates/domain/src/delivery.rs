@@ -189,7 +189,7 @@ pub struct Delivery {
     pub timeline: Timeline,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiter: Option<Waiter>,
-    /// The first [engagement](crate::engagement) of each kind. Releases before 0.3 ignore these fields.
+    /// The first [engagement](crate::engagement) of each kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub opened_at: Option<UnixMs>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -96,13 +96,13 @@ pub struct Notification {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
     /// The caller's expiry, if the class's took its place. It only limits how long a recipient's quiet hours hold the
-    /// message, and a redrive after its expiry, so releases before 0.3 can ignore it.
+    /// message, and a redrive after its expiry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_expires_at: Option<UnixMs>,
     /// The channels that a `partial` request named and that got no delivery.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub skipped_channels: SkippedChannels,
-    /// Whether this is the test of a provider. Set only with [`Self::PROVIDER_TEST_GROUP`] and store format 0.5, so read
+    /// Whether this is the test of a provider. Set only with [`Self::PROVIDER_TEST_GROUP`], and since release 0.5, so read
     /// it through [`Self::is_provider_test`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider_test: Option<bool>,
@@ -114,7 +114,7 @@ pub struct Notification {
 
 impl Notification {
     pub const MAX_EVENT_ID_BYTES: usize = 255;
-    /// The `group` of a provider's test, by which version 0.4 recognises it. A caller can use the same group.
+    /// The `group` of a provider's test, which is all that marks one that release 0.4 stored. A caller can use the same group.
     pub const PROVIDER_TEST_GROUP: &str = "belfry:provider-test";
     /// Short, so that a failed test neither arrives unexpectedly nor keeps its provider from being deleted.
     pub const PROVIDER_TEST_EXPIRY: Duration = Duration::from_secs(120);
@@ -150,10 +150,9 @@ pub struct WorkflowOrigin {
     pub name: String,
     pub run: RunId,
     pub step: String,
-    /// Releases before 0.3 ignore this field.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub skipped_channels: SkippedChannels,
-    /// Set if the notification goes to an inbox. Releases before 0.3 ignore this field.
+    /// Set if the notification goes to an inbox.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sources: Option<MessageSources>,
 }

@@ -1,4 +1,4 @@
-//! How [`Settings`] are stored. Version 0.4 refuses any other field, and a store compares a record's bytes before it
+//! How [`Settings`] are stored. A store compares a record's bytes before it
 //! replaces it, so both conversions must be lossless.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -205,7 +205,7 @@ impl<'a> CapReservations<'a> {
 /// reservations may be what fills the cap.
 async fn release_abandoned_reservations(engine: &EngineState, delivery: &Delivery, limits: &[CapLimit]) {
     for reservation in orphaned_reservations(delivery) {
-        // Version 0.3.0 reserves without a group.
+        // Release 0.3 reserved without a group.
         let ungrouped = limits.iter().filter_map(|limit| limit.group.map(|_| CapLimit { group: None, ..*limit }));
         let request = EndReservationRequest {
             limits: limits.iter().copied().chain(ungrouped).collect(),

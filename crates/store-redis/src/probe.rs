@@ -1,5 +1,5 @@
 //! Finds the work that is due, with one script for a single server and one for each slot of a Cluster. It reads the
-//! queues themselves, so it also finds what an older release has written.
+//! queues themselves, so no writer has to announce its work.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;

@@ -18,8 +18,7 @@ pub const FULL_SCHEMA: &[&str] = &[
     crate::support::TABLES,
 ];
 
-/// Tables, with their indexes, that are created whenever they are missing. They need no layout version, because an
-/// older Belfry ignores them.
+/// Tables, with their indexes, that are created whenever they are missing. They need no layout version.
 pub const COMPATIBLE_TABLES: &[&str] = &[TOPICS, WORKFLOWS, HISTORY, CHANGE_LOG];
 
 /// The entries of the change log that the history store may still lack.
@@ -27,8 +26,8 @@ const CHANGE_LOG: &str = "
 CREATE TABLE IF NOT EXISTS change_log (version INTEGER PRIMARY KEY, previous INTEGER NOT NULL, body BLOB NOT NULL);
 ";
 
-/// Indexes that are created whenever they are missing. They need no layout version, because SQLite also maintains them
-/// for an older Belfry. A query uses them only if it repeats their expressions and their condition exactly.
+/// Indexes that are created whenever they are missing. They need no layout version.
+/// A query uses them only if it repeats their expressions and their condition exactly.
 pub const COMPATIBLE_INDEXES: &str = "
 CREATE INDEX IF NOT EXISTS api_key_tenants ON api_keys (json_extract(body, '$.tenant'), created_at)
   WHERE json_valid(body);

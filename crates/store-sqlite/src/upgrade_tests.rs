@@ -40,7 +40,7 @@ async fn missing_compatible_tables_are_created_without_a_new_layout_version() {
     assert_eq!(conn.pragma_query_value(None, "user_version", |row| row.get::<_, i64>(0)).unwrap(), 15);
 }
 
-/// The first release wrote layout 15 without the tenant indexes, and can still open the file after they are added.
+/// The first release wrote layout 15 without the tenant indexes.
 #[tokio::test]
 async fn tenants_of_existing_keys_are_indexed_without_a_new_layout() {
     let (dir, store) = open_temp_store();

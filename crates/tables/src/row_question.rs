@@ -53,8 +53,7 @@ impl RowQuestion {
         }
     }
 
-    /// Returns the question that a warning leaves open. A stored warning has only its text, because version 0.5 could
-    /// not read another field.
+    /// Returns the question that a warning leaves open. A stored warning has only its text.
     #[must_use]
     pub fn from_warning(warning: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|question| warning.ends_with(question.undecided_outcome()))

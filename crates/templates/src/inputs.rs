@@ -34,7 +34,6 @@ pub const INBOX_SLOT: &str = "recipient";
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenderInputs {
-    /// Stays first only for version 0.3, which looks for it at the start of a digest item.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub people: Option<Box<People>>,
     pub to: Destinations,

@@ -62,7 +62,7 @@ pub(crate) async fn run_once(
 
 /// Ignores the differences between clients in percent-encoding and in the layout of JSON.
 fn receipt_key(api: &Api, requester: &KeyScope, parts: &Parts, body: &[u8]) -> RecordedRequestKey {
-    // Earlier releases ignored the header on these routes, so no value is refused.
+    // No value is refused, because the key is optional here and the write may be an opt-out.
     let key = idempotency_key(&parts.headers)
         .map_or_else(|_| parts.headers[IDEMPOTENCY_KEY].as_bytes().to_vec(), String::into_bytes);
     let json = parse_json(if body.is_empty() { b"{}" } else { body }).map(|node| to_canonical_json(&node));

@@ -110,7 +110,7 @@ impl dyn TelemetrySink {
     }
 }
 
-/// What the misses of a group have in common. Names are stored as text, so that a later release can add causes.
+/// What the misses of a group have in common. Names are stored as text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissGroupKey {
     pub tenant: String,

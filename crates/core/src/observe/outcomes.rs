@@ -120,7 +120,6 @@ pub struct Outcomes {
     pub channels: OutcomeGroups,
     pub providers: OutcomeGroups,
     pub templates: OutcomeGroups,
-    /// Releases before 0.6 ignore this field, and drop it when they add to the bucket.
     #[serde(default, skip_serializing_if = "MissCounts::is_empty")]
     pub misses: MissCounts,
 }

@@ -1,7 +1,7 @@
 //! The journal of state changes that each event sink has yet to receive. The store writes an entry atomically with the
 //! state: when a delivery is created, reaches an outcome, or is reopened. The first `seen` receipt of a send, the first
 //! open and the first click go to every receipt journal instead. A sink registers one for each of these kinds that it
-//! subscribes to, so other sinks and older Belfry versions never read them.
+//! subscribes to, so other sinks never read them.
 
 use std::time::Duration;
 

@@ -22,7 +22,7 @@ pub enum Marker {
     Outdated,
     /// The store may hold names, categories, workspaces and the settings that go with them.
     People,
-    /// The store has format 0.4. Version 0.3.0 refuses a store with a marker that it does not know.
+    /// The store has format 0.4.
     Format4,
     /// The store has format 0.5.
     Format5,

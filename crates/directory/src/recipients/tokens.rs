@@ -110,7 +110,6 @@ fn recipient_token_key(recipient: &str) -> Key {
     derive_key(KeyKind::Document, &[b"recipient token", recipient.as_bytes()])
 }
 
-/// Version 0.2 does not know this key, so it cannot take such a token for one without a brand.
 fn brand_token_key(recipient: &str) -> Key {
     derive_key(KeyKind::Document, &[b"brand token", recipient.as_bytes()])
 }

@@ -32,7 +32,7 @@ impl RunState {
         }
     }
 
-    /// Returns `None` if the bytes are damaged or in a format of a later version.
+    /// Returns `None` if the bytes are damaged.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (parent, bytes) = match bytes {

@@ -20,7 +20,7 @@ use crate::zone::Zone;
 
 /// Includes the steps in arms.
 pub const MAX_STEPS: usize = 50;
-/// Maximum duration in a definition. Version 0.5 could not read a stored definition with a longer one.
+/// Maximum duration in a definition.
 pub(super) const MAX_WAIT: Duration = Duration::from_secs(366 * 24 * 3600);
 pub const MAX_BATCH_ITEMS: u16 = 1_000;
 /// Maximum length of a condition or of a key's template, in characters.

@@ -101,7 +101,7 @@ impl SendSummary {
         let is_email = delivery.channel == ChannelKind::Email;
         let mut keys = vec![delivery.id.send_key(send)];
         if is_email {
-            // In a rolling upgrade or after a rollback, an older node uses version 1 of the Message-ID key, whichever
+            // A node of release 0.1 may have sent it. That used version 1 of the Message-ID key, whichever
             // version the record specifies.
             keys.extend([notification.message_key(send), notification.id.message_key_v1(send)]);
             keys.dedup();

@@ -1,5 +1,5 @@
 //! Remembers which rows a broadcast had after they are deleted, so that a retry can be told from a new file under a used
-//! name. It is a document of its own, so that version 0.5 ignores it.
+//! name.
 
 use std::time::Duration;
 

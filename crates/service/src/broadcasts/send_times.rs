@@ -10,7 +10,7 @@ use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 /// The periods, in Unix microseconds and in order, that accepted rows have reserved. Adjacent ones are merged, which
-/// leaves about one per UTC offset, of 50 bytes each. It is a document of its own, so that version 0.3 ignores it.
+/// leaves about one per UTC offset, of 50 bytes each.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SendTimes(Vec<Range<i64>>);
 

@@ -1,6 +1,5 @@
 //! What is known about an upload besides its rows: how far a selection has come, and the warnings that must be seen
-//! before the start. They hold no address from the audience, though a rule may name one. They are kept beside the
-//! broadcast, so that earlier releases can read that.
+//! before the start. They hold no address from the audience, though a rule may name one.
 
 use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::ports::StoreError;

@@ -41,8 +41,7 @@ pub struct DeadEvent {
     pub dead_lettered_at: UnixMs,
 }
 
-/// How an operator recognises a dead event. Version 0.5 cannot read a record with a new field, so it is stored as one
-/// text, such as `3/17 ["7","order.shipped"]`, which that version shows as the position.
+/// How an operator recognises a dead event. It is stored as one text, such as `3/17 ["7","order.shipped"]`.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct EventLabel {

@@ -12,8 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::inbound::decode_body;
 use super::plain::limited_headers;
 
-// Version 0.5 cannot read a record with a new field, so these values are stored among the attributes. The names of real
-// attributes are in lower case. A separate document would outlive an erasure by that version.
+// These values are stored among the attributes. The names of real attributes are in lower case.
 const HEADER_PREFIX: &str = "Header:";
 const SUBJECT: &str = "Subject";
 const MESSAGE_ID: &str = "Message-Id";

@@ -25,7 +25,7 @@ pub(super) fn to_cloud_event(change: &JournalEntry, delivery: &Delivery, notific
 }
 
 /// Builds the event for an entry of the receipt journal for `kind`. Returns `None` for a receipt of another kind, and
-/// for the state changes that an earlier release writes to every journal.
+/// for the state changes that an earlier release wrote to every journal.
 pub(super) fn to_receipt_event(
     kind: SinkEventKind,
     change: &JournalEntry,

@@ -280,7 +280,7 @@ impl ErasureStep<'_> {
                 self.next_stage_cursor.take_if(|_| next_stage != stage);
                 Ok(next_stage)
             }
-            // A stage of its own would keep version 0.3 from continuing the erasure.
+            // Audiences share the stored stage of schedules.
             ErasureStage::Schedules(None) => {
                 self.next_stage_cursor = self.erase_audiences(stage_cursor.as_deref()).await?;
                 if self.next_stage_cursor.is_some() { Ok(stage) } else { self.erase_schedules(None).await }

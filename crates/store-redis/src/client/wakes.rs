@@ -88,7 +88,7 @@ pub fn encode_wake(shard: u16, origin: u64) -> Vec<u8> {
     format!("{shard} {origin}").into_bytes()
 }
 
-/// Encodes the announcement of changed inboxes. Releases before 0.3 would take it for [`Wake::Missed`].
+/// Encodes the announcement of changed inboxes.
 #[must_use]
 pub fn encode_inboxes(inboxes: &[Key], origin: u64) -> Vec<u8> {
     let keys: Vec<String> = inboxes.iter().map(Key::to_string).collect();

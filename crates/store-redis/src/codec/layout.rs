@@ -157,7 +157,7 @@ layouts! {
     claim_reply { DELIVERY: ID_LEN, FENCE: delivery::FENCE.len, }
     /// What remains of a purged notification. The fingerprint is truncated.
     tombstone { FINGERPRINT: 16, STATE: 1, REMEMBERED_UNTIL: 6, }
-    /// The tombstone of a record that is in the history store. Older nodes read it as an ordinary tombstone.
+    /// The tombstone of a record that is in the history store. It begins like an ordinary tombstone.
     moved_tombstone { FINGERPRINT: 16, STATE: 1, REMEMBERED_UNTIL: 6, REVISION: 6, }
     /// An entry of the search index.
     index_entry { KIND: 1, HASH: 6, POSITION: notification::POSITION.len, NOTIFICATION: ID_LEN, }

@@ -1,6 +1,6 @@
 -- The address index finds profiles by email address or phone number. Each shard has a sorted set whose members are the
 -- hash of an address's term and a recipient's digest. The hash is too short to identify an address.
--- It has a name of the search index's family, which a copy by version 0.3 skips instead of refusing.
+-- It has a name of the search index's family, which a copy skips.
 local function address_index_of(key)
   return string.match(key, '^.-}') .. ':x:0'
 end

@@ -13,7 +13,7 @@ local is_new_era = era == ARGV[8] and ARGV[9] ~= ''
 if is_new_era then
   era = ARGV[9]
   call('SET', root .. 'era', era)
-  -- The latest eras' names. The key looks like one of the search index, so that release 0.7 can still copy the store.
+  -- The latest eras' names. The key looks like one of the search index, which a copy skips.
   call('RPUSH', root .. 'x:3', era)
   call('LTRIM', root .. 'x:3', -MAX_LOSS_REPORTS, -1)
 end

@@ -75,7 +75,7 @@ impl Document for TemplateVersion {
 impl TemplateVersion {
     fn new(template: &Template, sources: FilesByPath, lint: Vec<LintFinding>) -> Self {
         let mut compiled = template.files.clone();
-        // Version 0.2 would take the Markdown for a file to render, and derive another version id.
+        // The Markdown is a source, and no file to render.
         compiled.files.retain(|path, _| !markdown::is_body(path));
         let is_unchanged = |path: &&String| compiled.files.get(*path) == sources.get(*path);
         let unchanged_paths: Vec<String> = sources.keys().filter(is_unchanged).cloned().collect();

@@ -27,8 +27,7 @@ const SAMPLED_RUN_COUNT: u16 = 2 * MAX_STEPS as u16;
 /// A trigger that starts later than this has read no audience before an erasure is done, whatever the clocks say.
 const START_MARGIN: Duration = Duration::from_secs(3_600);
 
-/// Returns the entry of `cancelled_runs` that says that somebody was erased during the fan-out. It names no run. Unlike
-/// a new field, it is kept when an earlier release writes the trigger.
+/// Returns the entry of `cancelled_runs` that says that somebody was erased during the fan-out. It names no run.
 fn erasure_mark(id: TriggerId) -> RunId {
     RunId::new(id, "")
 }

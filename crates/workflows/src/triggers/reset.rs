@@ -21,7 +21,7 @@ impl TriggerRetention {
     pub async fn delete_generation(&self, owner: &Owner) -> Result<()> {
         let mut lists = Vec::from_iter(List::resettable_triggers(owner));
         if *owner == owner.in_generation(0) {
-            // Version 0.2 lists a trigger only under its workflow.
+            // Release 0.2 listed a trigger only under its workflow.
             for current in self.definitions.list_readable(owner).await? {
                 lists.push(List::triggers_of_workflow(owner, &current.workflow.name));
             }

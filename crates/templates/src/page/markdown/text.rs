@@ -1,5 +1,4 @@
-//! Writes running text: the author's URLs become links, and values keep their line breaks. The output uses only what
-//! version 0.2 can render.
+//! Writes running text: the author's URLs become links, and values keep their line breaks.
 
 use minijinja::machinery::{Token, tokenize};
 
