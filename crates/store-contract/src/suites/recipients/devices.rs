@@ -82,7 +82,7 @@ async fn a_registration_is_stored_unchanged(h: Harness) {
 }
 
 async fn registering_the_same_token_again_only_advances_the_time(h: Harness) {
-    let first_registration = h.register("ann", device("phone", "a")).await;
+    let first_registration = Device { added_at: Some(START), ..h.register("ann", device("phone", "a")).await };
     assert_eq!(h.register("ann", device("phone", "a")).await, first_registration);
     h.clock.step(10);
     let later_registration = h.register("ann", device("phone", "a")).await;

@@ -73,8 +73,8 @@ impl Model {
             push_type: None,
             is_self_registered: false,
             token: new_device.token.clone(),
+            added_at: previous_device.as_ref().map(|previous| previous.added_at.unwrap_or(previous.registered_at)),
             registered_at: previous_device.map_or(now, |previous_device| previous_device.registered_at.max(now)),
-            added_at: None,
             status: DeviceStatus::Live,
             previous_tokens,
         };
