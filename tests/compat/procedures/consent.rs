@@ -16,7 +16,10 @@ const LATER: &str = "2026-01-15T20:00:00Z";
 
 fn switch_marketing(api: &Api, recipient: &str, channel: &str, is_on: bool) -> Value {
     let grant = api.call(&format!("POST /v1/recipients/{recipient}/token"), json!({"can": ["preferences"]}));
-    let body = json!({"categories": {"marketing": {channel: is_on}}});
+    let body = match channel {
+        "all" => json!({"class_enabled": {"marketing": is_on}}),
+        _ => json!({"row_only": {"marketing": {channel: is_on}}}),
+    };
     api.with_key(expect_str(&grant["token"])).call(&format!("PATCH /v1/preferences/{recipient}"), body)["categories"]
         .take()
 }
