@@ -53,8 +53,10 @@ fn the_typescript_client_is_tested_with_its_declared_dependency_versions() {
     let [client_manifest, test_manifest] = ["clients/typescript", "tests/npm"].map(npm_manifest);
     let dependencies =
         ["dependencies", "devDependencies"].iter().flat_map(|kind| client_manifest[kind].as_object().unwrap());
-    // Only scripts/generate-clients runs the generator.
-    for (name, version) in dependencies.filter(|(name, _)| *name != "openapi-typescript") {
+    // Only scripts/generate-clients runs the generator, and the older TypeScript that it requires.
+    for (name, version) in
+        dependencies.filter(|(name, _)| !["openapi-typescript", "typescript"].contains(&name.as_str()))
+    {
         assert_eq!(&test_manifest["dependencies"][name], version, "{name}");
     }
 }
