@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use belfry_core::store_format::StoreFormat;
 use rusqlite::Connection;
+use rusqlite::types::Value as SqlValue;
 use serde_json::json;
 
 use super::copy::{COPY, prepare};
@@ -29,12 +30,12 @@ fn schedule_with_new_template(api: &Api, name: &str) {
 }
 
 fn count_unencrypted_snapshots(installation: &Installation) -> u32 {
-    let query = "SELECT count(*) FROM templates WHERE typeof(files) = 'text'";
+    let query = "SELECT count(*) FROM templates WHERE json_valid(CAST(files AS TEXT))";
     Connection::open(installation.store_file()).unwrap().query_row(query, [], |row| row.get(0)).unwrap()
 }
 
 fn count_readable_snapshots(installation: &Installation) -> u32 {
-    let query = "SELECT count(*) FROM templates WHERE typeof(files) = 'text' AND files LIKE '%Confidential%'";
+    let query = "SELECT count(*) FROM templates WHERE CAST(files AS TEXT) LIKE '%Confidential%'";
     Connection::open(installation.store_file()).unwrap().query_row(query, [], |row| row.get(0)).unwrap()
 }
 
@@ -73,6 +74,23 @@ fn a_node_waits_while_one_of_0_7_may_be_running() {
     }
 }
 
+/// Every row of every table, except the count of times that the file was opened.
+fn stored_rows(installation: &Installation) -> Vec<Vec<SqlValue>> {
+    let database = Connection::open(installation.store_file()).unwrap();
+    let select = |query: &str| -> Vec<Vec<SqlValue>> {
+        let mut statement = database.prepare(query).unwrap();
+        let columns = 0..statement.column_count();
+        let rows = statement.query_map([], |row| columns.clone().map(|column| row.get(column)).collect());
+        rows.unwrap().map(Result::unwrap).collect()
+    };
+    let tables = select("SELECT name FROM sqlite_schema WHERE type = 'table'").concat().into_iter();
+    let rows = tables.flat_map(|table| match table {
+        SqlValue::Text(name) => select(&format!("SELECT * FROM {name}")),
+        other => panic!("{other:?}"),
+    });
+    rows.filter(|row| row[0] != SqlValue::Text("session".into())).collect()
+}
+
 fn is_raised(installation: &Installation) -> bool {
     installation.markers().iter().any(|name| name == StoreFormat::MARKER.name())
 }
@@ -83,8 +101,7 @@ fn smoke_only_a_start_that_passes_its_checks_raises_the_format() {
     prepare(&mut installation, |_| {});
     let raise_notice = "the store has an older format, 0.8";
     assert!(installation.run("doctor", &[0, 3]).contains(raise_notice));
-    let stored = || fs::read(installation.store_file()).unwrap();
-    let before = stored();
+    let before = stored_rows(&installation);
     for command in ["keys list", "restored", "store reencrypt --dry-run", "store backup copy.db"] {
         installation.run(command, &[0, 3]);
     }
@@ -92,7 +109,7 @@ fn smoke_only_a_start_that_passes_its_checks_raises_the_format() {
         let refusal = installation.run(command, &[1]);
         assert!(refusal.contains("the store has format 0.8, and this command writes only"), "{command}: {refusal}");
     }
-    assert!(stored() == before);
+    assert!(stored_rows(&installation) == before);
 
     fs::create_dir(installation.path("workflows")).unwrap();
     fs::write(installation.path("workflows/broken.toml"), "steps = 1").unwrap();
