@@ -36,6 +36,12 @@ pub fn differences(path: &str, recorded: &Value, actual: &Value) -> Vec<String> 
     match (recorded, actual) {
         (Value::Null, _) => Vec::new(),
         (Value::Array(warnings), Value::Array(_)) if warnings.is_empty() && path.ends_with("/warnings") => Vec::new(),
+        // Releases before 0.9 returned a workflow's stored definition as `source`, and added fields to `definition`.
+        (Value::Object(members), _) if members.contains_key("definition") && recorded["source"].is_object() => {
+            let mut members = members.clone();
+            members["definition"] = members["source"].take();
+            differences(path, &Value::Object(members), actual)
+        }
         (Value::Object(members), Value::Object(_)) => {
             members.iter().flat_map(|(key, value)| differences(&format!("{path}/{key}"), value, &actual[key])).collect()
         }
