@@ -112,7 +112,7 @@ fn smoke_only_a_start_that_passes_its_checks_raises_the_format() {
     assert!(stored_rows(&installation) == before);
 
     fs::create_dir(installation.path("workflows")).unwrap();
-    fs::write(installation.path("workflows/broken.toml"), "steps = 1").unwrap();
+    fs::write(installation.path("workflows/broken.toml"), "class = 'receipt'\nsteps = [{ bogus = 1 }]").unwrap();
     assert!(installation.run("serve --port 0", &[1, 78]).contains("broken"));
     assert!(!is_raised(&installation) && !installation.path(BACKUP).exists());
     fs::remove_dir_all(installation.path("workflows")).unwrap();
