@@ -144,10 +144,15 @@ fn assert_guest_is_found_by_address(api: &Api) {
 }
 
 /// Changes a switch of the class `marketing` as a screen does, with the recipient's token.
-fn switch(api: &Api, recipient: &str, channel: &str, is_on: bool) {
+/// Switches marketing's own row, or the whole class for the channel `all`. Returns the stored categories.
+pub fn switch(api: &Api, recipient: &str, channel: &str, is_on: bool) -> Value {
     let grant = api.call(&format!("POST /v1/recipients/{recipient}/token"), json!({"can": ["preferences"]}));
-    let body = json!({"categories": {"marketing": {channel: is_on}}});
-    api.with_key(expect_str(&grant["token"])).call(&format!("PATCH /v1/preferences/{recipient}"), body);
+    let body = match channel {
+        "all" => json!({"class_enabled": {"marketing": is_on}}),
+        _ => json!({"row_only": {"marketing": {channel: is_on}}}),
+    };
+    api.with_key(expect_str(&grant["token"])).call(&format!("PATCH /v1/preferences/{recipient}"), body)["categories"]
+        .take()
 }
 
 fn use_switches(api: &Api) {

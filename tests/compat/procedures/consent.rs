@@ -6,23 +6,14 @@ use serde_json::{Value, json};
 use super::copy::{COPY, prepare};
 use super::restore::restore;
 use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys, wait_for_history};
-use crate::api::{Api, expect_str};
+use crate::api::Api;
+use crate::format_0_4::switch as switch_marketing;
 use crate::installation::Store;
 use crate::program::copy_directory;
 use crate::replay::READ;
 use crate::wait::wait_for;
 
 const LATER: &str = "2026-01-15T20:00:00Z";
-
-fn switch_marketing(api: &Api, recipient: &str, channel: &str, is_on: bool) -> Value {
-    let grant = api.call(&format!("POST /v1/recipients/{recipient}/token"), json!({"can": ["preferences"]}));
-    let body = match channel {
-        "all" => json!({"class_enabled": {"marketing": is_on}}),
-        _ => json!({"row_only": {"marketing": {channel: is_on}}}),
-    };
-    api.with_key(expect_str(&grant["token"])).call(&format!("PATCH /v1/preferences/{recipient}"), body)["categories"]
-        .take()
-}
 
 fn row(api: &Api, recipient: &str, category: &str) -> Value {
     let preferences = api.get(&format!("/v1/preferences/{recipient}"));
