@@ -11,6 +11,7 @@ use belfry::config::{Config, ConfigSources};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::copy::Kind;
 use belfry_core::ports::raw::RawValue;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::redis::{RedisServer, shared, unique_prefix};
@@ -20,7 +21,7 @@ use tokio::sync::Notify;
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/fixtures/0.2.0");
 
-/// A SQLite store with every kind of record.
+/// A SQLite store with every kind of record, whose format has been raised.
 struct Source(TempDir);
 
 impl Source {
@@ -28,6 +29,8 @@ impl Source {
         let folder = tempfile::tempdir().unwrap();
         let mut recorded = flate2::read::GzDecoder::new(File::open(format!("{FIXTURE}/sqlite/store.gz")).unwrap());
         std::io::copy(&mut recorded, &mut File::create(folder.path().join("belfry.db")).unwrap()).unwrap();
+        let raise = format!("INSERT INTO meta VALUES ('marker:{}', '1')", StoreFormat::MARKER.name());
+        rusqlite::Connection::open(folder.path().join("belfry.db")).unwrap().execute(&raise, []).unwrap();
         Self(folder)
     }
 

@@ -15,7 +15,7 @@ use crate::server::KEY;
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// The probe makes 120 of these calls. Give a new worker a `Wake` instead of raising this number.
-const CALLS_PER_IDLE_MINUTE: u64 = 233;
+const CALLS_PER_IDLE_MINUTE: u64 = 222;
 
 struct Node {
     app: RunningApp,

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::installation::InstallationStore as _;
 use belfry_core::ports::recipients::{NewDevice, RecipientStore as _};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::system::SystemClock;
 use belfry_domain::UnixMs;
 use belfry_store_contract::samples::device;
@@ -136,6 +138,7 @@ fn duplicates_from_an_earlier_release_are_removed_after_the_start() {
             .register_device(&owner, "bob", &NewDevice { app: None, ..device("phone", "Ab") }, UnixMs(2))
             .await
             .unwrap();
+        store.set_marker(StoreFormat::MARKER, None).await.unwrap();
         store.close().await;
     });
     server.restart("");

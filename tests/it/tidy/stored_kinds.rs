@@ -20,7 +20,7 @@ const KINDS: &[(Backup, &str, &str)] = &[
     (
         Mirrored,
         "Recipients, devices, consent and subscriptions",
-        "DestinationMap Generation Holder Usage DevicesChecked IndexedRecipient TopicDetails PendingReplies \
+        "DestinationMap Generation Holder Usage IndexedRecipient TopicDetails PendingReplies \
          ActorSecret tok sup sups pref tp:m tp:s rcp rcps",
     ),
     (
@@ -73,7 +73,7 @@ const KINDS: &[(Backup, &str, &str)] = &[
     (
         NotCopied,
         "The progress of erasures and of background work",
-        "ErasureState ErasedAt Heartbeat AddressesIndexed HistoryUsage HistoryMark StoredFact WaitingWork \
+        "ErasureState ErasedAt Heartbeat HistoryUsage HistoryMark StoredFact WaitingWork \
          LastLoss Checkpoint OutageStart SentNote LostTrigger MissedAt ErasedDelivery",
     ),
 ];

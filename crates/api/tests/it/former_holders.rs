@@ -413,7 +413,8 @@ async fn delete_and_leave_links(tracker: &Tracker, id: &str) {
     tracker.ok(&format!("PUT /v1/recipients/{id}"), json!({"email": "ann@example.com"})).await;
     tracker.ok(&format!("PUT /v1/preferences/{id}"), json!({"every": {"webhook": false}})).await;
     tracker.ok(&format!("DELETE /v1/recipients/{id}"), Value::Null).await;
-    let remove_opt_out = "UPDATE preferences SET body = json_remove(body, '$.every') WHERE body LIKE '%webhook%'";
+    let remove_opt_out =
+        "UPDATE preferences SET body = json_remove(body, '$.preferences.every') WHERE body LIKE '%webhook%'";
     assert_eq!(tracker.app.store.with_connection(|db| db.execute(remove_opt_out, [])), Some(Ok(1)));
 }
 
