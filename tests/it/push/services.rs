@@ -41,7 +41,7 @@ impl ServicesFixture {
              [classes.transactional.retry]\nbase = \"10ms\"\ncap = \"20ms\"\n\
              [providers.web]\nkind = \"web_push\"\nvapid_key_file = \"{{dir}}/vapid.pem\"\nsubject = \"mailto:a@b.example\"\n\
              ca_file = \"{{dir}}/web.pem\"\nallow_internal = true\nconnections = 1\nstreams = 3\n\
-             timeouts = {{ answer = \"{response_timeout}\" }}\n"
+             timeouts = {{ response = \"{response_timeout}\" }}\n"
         );
         Self {
             server: LiveServer::start(runtime, &sections, &files),

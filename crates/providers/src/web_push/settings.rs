@@ -179,7 +179,7 @@ mod tests {
             (npm_json_key, "convert it to PEM with `belfry vapid import`"),
             (npm_bare_key, "convert it to PEM with `belfry vapid import`"),
             (rsa_key, "openssl pkey"),
-            (&p384_key, "(P-384); expected a P-256 key"),
+            (&p384_key, "wrong type of key; expected a P-256 key"),
             ("", "expected a PEM private key"),
         ] {
             std::fs::write(&path, text).unwrap();
