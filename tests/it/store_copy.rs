@@ -173,8 +173,8 @@ async fn a_target_that_lost_data_is_found_and_can_be_abandoned_with_its_history(
     assert_eq!(lose_last_write(), Ok(1), "the last run repeated the write");
 
     let next = source.config(&with_records(&new_redis(1), &postgres));
-    // Seven marker changes and four parts, of which none is for records.
-    assert!(copy_until(&to, &next, 11, |event| event == Event::Checkpoint).await.is_some());
+    // Eight marker changes and four parts, of which none is for records.
+    assert!(copy_until(&to, &next, 12, |event| event == Event::Checkpoint).await.is_some());
 }
 
 async fn assert_abandon_fails(from: &Config, to: &Config, is_confirmed: bool, text: &str) {
