@@ -26,6 +26,8 @@ pub async fn send_and_read_record(app: &TestApp, key: &str, mut request: Value) 
 #[tokio::test]
 async fn outcomes_are_reported_by_channel_provider_and_template() {
     let app = dashboard_app().await;
+    // Start with a new minute, so that everything below is counted in it.
+    app.clock.advance(Duration::from_millis(60_000 - app.clock.now().0.unsigned_abs() % 60_000));
     let mut templated_record =
         send_and_read_record(&app, "a", json!({"template": "order_shipped", "data": {"order": 7}})).await;
     let inline_record = send_and_read_record(&app, "b", json!({"content": {"subject": "s", "text": "t"}})).await;
