@@ -175,7 +175,7 @@ fn a_node_that_cannot_start_stops_nobody() {
     let (installation, older_nodes) = Installation::start();
     let dir = installation.newer_dir();
     std::fs::create_dir(dir.folder().join("workflows")).unwrap();
-    std::fs::write(dir.folder().join("workflows/broken.toml"), "steps = 1").unwrap();
+    std::fs::write(dir.folder().join("workflows/broken.toml"), "class = 'receipt'\nsteps = [{ bogus = 1 }]").unwrap();
     let _failing = installation.spawn(&dir, HAND_OVER);
     wait_for_log(&dir, "broken");
     installation.submit(&older_nodes);

@@ -105,18 +105,18 @@ fn smoke_a_sqlite_file_with_a_newer_schema_version_is_refused_and_unchanged() {
     let server_dir = ServerDir::new(sink.address, "");
     stop_gracefully(server_dir.start());
     bump_schema_version(&server_dir, 2);
+    let read_database = || std::fs::read(server_dir.folder().join("store/belfry.db")).unwrap();
+    let database_before = read_database();
     assert_newer_file_is_refused(&server_dir, Path::new(env!("CARGO_BIN_EXE_belfry")));
+    assert!(read_database() == database_before, "the file is unchanged");
 }
 
 fn assert_newer_file_is_refused(server_dir: &ServerDir, binary: &Path) {
-    let read_database = || std::fs::read(server_dir.folder().join("store/belfry.db")).unwrap();
-    let database_before = read_database();
     let mut serve_command = std::process::Command::new(binary);
     let serve_output =
         serve_command.args(["serve", "--config", "belfry.toml"]).current_dir(server_dir.folder()).output().unwrap();
     let stderr = String::from_utf8_lossy(&serve_output.stderr);
     assert!(!serve_output.status.success() && stderr.contains("was written by a newer"), "{stderr}");
-    assert!(read_database() == database_before, "the file is unchanged");
 }
 
 /// Stores a profile, preferences, a brand, a template and a workflow called `name`, and returns their paths.
