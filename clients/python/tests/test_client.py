@@ -61,7 +61,8 @@ class Client(unittest.TestCase):
         belfry = self.client()
         to, content = Recipient(email="later@example.com"), Content(subject="Later", text="Not yet.")
         later = datetime.now(UTC) + timedelta(hours=1)
-        id = belfry.send("later", NewNotification("receipt", to, content=content, send_at=later, reference="r")).id
+        notification = NewNotification(class_="receipt", to=to, content=content, send_at=later, reference="r")
+        id = belfry.send("later", notification).id
         found = search.sync(client=belfry.api, body=Search(reference="r"))
         self.assertEqual([(one.id, one.state) for one in found.data], [(id, "scheduled")])
         self.assertEqual(len(belfry.cancel(id, "a test").cancelled), 1)
