@@ -62,8 +62,8 @@ pub enum TableError {
     #[error("the file {0}")]
     File(String),
     #[error(
-        "line {line} is not {encoding}; save the file from Excel as \"CSV UTF-8\", or name its encoding with the \
-         encoding option, such as windows-1250"
+        "line {line} is not {encoding}; save the file from Excel as \"CSV UTF-8\", or name the encoding that it was \
+         saved with in the encoding option (see docs/file-formats.md)"
     )]
     Encoding { line: u64, encoding: String },
 }

@@ -264,7 +264,12 @@ impl BroadcastClient {
         let response = self.client.upload(request, file, on_progress).await;
         progress.lock().finish();
         response?.error_for_status_with_flags(&|pointer| {
-            Some(if pointer == "/header" { "the header " } else { "the file " }.to_owned())
+            let subject = match pointer {
+                "/header" => "the header ",
+                "/query/encoding" => "",
+                _ => "the file ",
+            };
+            Some(subject.to_owned())
         })
     }
 

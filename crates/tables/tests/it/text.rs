@@ -102,8 +102,8 @@ fn another_encoding_is_rejected_unless_the_option_names_it() {
         let file = [b"id|name\n1|", bytes, b"\n"].concat();
         assert_eq!(
             read_error_message(&file),
-            "line 2 is not UTF-8; save the file from Excel as \"CSV UTF-8\", or name its encoding with the encoding \
-             option, such as windows-1250"
+            "line 2 is not UTF-8; save the file from Excel as \"CSV UTF-8\", or name the encoding that it was \
+             saved with in the encoding option (see docs/file-formats.md)"
         );
         assert_eq!(read_as(&file, encoding), ["id|name".to_owned(), format!("1|{name}")]);
     }
