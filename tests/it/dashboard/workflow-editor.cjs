@@ -186,9 +186,9 @@ async function mergesTwoEditorsAndRollsBack(stage) {
   await press("Publish");
   await confirm();
   const first = await api("GET", path);
-  assert.deepEqual(first.source, withBatch({ window: "20m", max_items: 5 }));
+  assert.deepEqual(first.definition, withBatch({ window: "20m", max_items: 5 }));
 
-  await api("PUT", path, { ...first.source, zone: "Asia/Tokyo" });
+  await api("PUT", path, { ...first.definition, zone: "Asia/Tokyo" });
   await field("Maximum items").fill("9");
   await press("Publish");
   await sees("published another version");
@@ -198,7 +198,7 @@ async function mergesTwoEditorsAndRollsBack(stage) {
   await picture("workflow-changes");
   await press("Publish");
   await confirm();
-  assert.deepEqual((await api("GET", path)).source, {
+  assert.deepEqual((await api("GET", path)).definition, {
     ...withBatch({ window: "20m", max_items: 9 }),
     zone: "Asia/Tokyo",
   });
@@ -218,8 +218,8 @@ async function keepsJsonThatCannotBeDrawn({ page, api, dialog, press, choose, se
   await picture("workflow-json");
   await page.getByLabel("Definition").fill('{"steps": 1');
   await sees("The draft keeps the last valid JSON");
-  const { source } = await api("GET", "/v1/workflows/comment");
-  await api("PUT", "/v1/workflows/comment", { ...source, zone: "Europe/Kyiv" });
+  const { definition } = await api("GET", "/v1/workflows/comment");
+  await api("PUT", "/v1/workflows/comment", { ...definition, zone: "Europe/Kyiv" });
   await press("Send me a test");
   await page.getByText("Fix the problems first.").waitFor();
   assert.equal(await page.getByLabel("Definition").innerText(), '{"steps": 1');
