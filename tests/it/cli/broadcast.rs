@@ -98,20 +98,21 @@ fn a_script_is_told_of_gaps_and_of_a_slow_provider_and_does_not_wait_for_it() {
 
 #[test]
 fn the_preview_says_how_connections_set_the_length() {
-    let rows: String = (0..600).map(|number| format!("row{number}@example.com\n")).collect();
+    // Well above the 10 seconds from which it is reported, because each page of a preview rounds its share down.
+    let rows: String = (0..660).map(|number| format!("row{number}@example.com\n")).collect();
     for (keys, class, expected) in [
         (
             "",
             "marketing",
             Some(
-                "4 calls at a time to provider `main` for this class. If a call takes 100 ms, one node needs about 15.0 s",
+                "4 calls at a time to provider `main` for this class. If a call takes 100 ms, one node needs about 16.5 s",
             ),
         ),
         (
             "",
             "receipt",
             Some(
-                "6 calls at a time to provider `main` for this class. If a call takes 100 ms, one node needs about 10.0 s",
+                "6 calls at a time to provider `main` for this class. If a call takes 100 ms, one node needs about 11.0 s",
             ),
         ),
         ("connections = 32", "marketing", None),
@@ -127,7 +128,7 @@ fn the_preview_says_how_connections_set_the_length() {
             format!("broadcast send rows.csv --name sale --class {class} --subject Hi --text Hi --yes --no-wait");
         let preview = run(dir, &Vec::from_iter(line.split(' ')), &[]);
         let output = preview.stderr + &preview.stdout;
-        assert!(output.contains("600 would be sent") && output.contains(expected.unwrap_or_default()), "{output}");
+        assert!(output.contains("660 would be sent") && output.contains(expected.unwrap_or_default()), "{output}");
         assert_eq!(output.contains("raise providers.main.connections"), expected.is_some(), "{keys}: {output}");
     }
 }
