@@ -143,8 +143,8 @@ fn assert_guest_is_found_by_address(api: &Api) {
     api.wait_for_message_contents("gus@example.com", 1);
 }
 
-/// Changes a switch of the class `marketing` as a screen does, with the recipient's token.
-/// Switches marketing's own row, or the whole class for the channel `all`. Returns the stored categories.
+/// With the recipient's token, switches the row of the class `marketing`, or the whole class for the channel `all`.
+/// Returns the stored categories.
 pub fn switch(api: &Api, recipient: &str, channel: &str, is_on: bool) -> Value {
     let grant = api.call(&format!("POST /v1/recipients/{recipient}/token"), json!({"can": ["preferences"]}));
     let body = match channel {
