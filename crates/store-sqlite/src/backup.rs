@@ -4,6 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use belfry_domain::UnixMs;
 use rusqlite::{Connection, OpenFlags};
@@ -57,47 +58,60 @@ pub fn back_up(database: &Path, now: UnixMs) -> io::Result<File> {
     File::open(&staged.0)
 }
 
-/// The backup that a node makes beside the database before it raises the store's format.
+/// The copies beside a database: the backup from before its format was raised, and the databases that restores replaced.
 #[derive(Clone)]
-pub struct UpgradeBackup {
+pub struct StoreCopies {
     database: PathBuf,
-    pub path: PathBuf,
+    pub upgrade_backup: PathBuf,
 }
 
-impl UpgradeBackup {
+impl StoreCopies {
     pub(crate) fn of(database: &Path) -> Self {
-        Self { database: database.to_owned(), path: path_with_suffix(database, ".before-upgrade") }
-    }
-
-    fn partial_path(&self) -> PathBuf {
-        path_with_suffix(&self.path, "-partial")
+        Self { database: database.to_owned(), upgrade_backup: path_with_suffix(database, ".before-upgrade") }
     }
 
     /// Replaces any earlier backup, also one that a killed node left unfinished.
     ///
     /// # Errors
     /// The copy cannot be written, or would leave the database too little room to grow.
-    pub fn write(&self) -> io::Result<()> {
-        self.delete()?;
+    pub fn write_upgrade_backup(&self) -> io::Result<()> {
+        let partial = path_with_suffix(&self.upgrade_backup, "-partial");
+        drop([Staged(partial.clone()), Staged(self.upgrade_backup.clone())]);
         let disk = rustix::fs::statvfs(&self.database)?;
         if disk.f_bavail.saturating_mul(disk.f_frsize) / 2 < self.database.metadata()?.len() {
             return Err(io::Error::other("it would take more than half of the disk's free space"));
         }
-        let staged = Staged::copy_of(&self.database, self.partial_path())?;
+        let staged = Staged::copy_of(&self.database, partial)?;
         File::open(&staged.0)?.sync_all()?;
-        fs::rename(&staged.0, &self.path)?;
-        open_folder(&self.path)?.sync_all()
+        fs::rename(&staged.0, &self.upgrade_backup)?;
+        open_folder(&self.database)?.sync_all()
     }
 
+    /// Deletes the copies that were made before `cutoff`, or else all of them, and returns their paths.
+    ///
     /// # Errors
-    /// The backup exists, and cannot be deleted.
-    pub fn delete(&self) -> io::Result<()> {
-        drop(Staged(self.partial_path()));
-        match fs::remove_file(&self.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            result => result.and_then(|()| open_folder(&self.path)?.sync_all()),
+    /// A copy cannot be deleted.
+    pub fn delete(&self, cutoff: Option<UnixMs>) -> io::Result<Vec<PathBuf>> {
+        let database = std::path::absolute(&self.database)?;
+        let mut deleted = Vec::new();
+        for entry in fs::read_dir(database.with_file_name(""))? {
+            let path = entry?.path();
+            let is_copy = path
+                .to_string_lossy()
+                .strip_prefix(&*database.to_string_lossy())
+                .is_some_and(|suffix| suffix.starts_with(".before-upgrade") || suffix.starts_with(".replaced-"));
+            if is_copy && (cutoff.is_none() || Some(path.metadata()?.modified()?) < cutoff.map(system_time)) {
+                fs::remove_file(&path)?;
+                open_folder(&path)?.sync_all()?;
+                deleted.push(path);
+            }
         }
+        Ok(deleted)
     }
+}
+
+fn system_time(time: UnixMs) -> SystemTime {
+    SystemTime::UNIX_EPOCH + time.since(UnixMs(0))
 }
 
 fn open_folder(file: &Path) -> io::Result<File> {
@@ -133,6 +147,8 @@ pub fn restore(database: &Path, backup: Option<&Path>, now: UnixMs) -> io::Resul
         for suffix in ["-wal", "-shm", ""] {
             let file = path_with_suffix(database, suffix);
             if file.try_exists()? {
+                // The copy expires by this time.
+                File::open(&file)?.set_modified(system_time(now))?;
                 fs::rename(file, path_with_suffix(replaced, suffix))?;
             }
         }

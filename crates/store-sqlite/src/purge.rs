@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{PurgeCounts, PurgeRequest};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
 use belfry_core::stored;
@@ -42,13 +43,10 @@ impl ExpiredRecord {
 
 #[async_trait]
 impl RetentionStore for SqliteStore {
-    async fn delete_upgrade_backup(&self) -> StoreResult<()> {
-        let Some(backup) = &self.upgrade_backup else { return Ok(()) };
-        backup.delete().map_err(|error| {
-            belfry_core::ports::StoreError::Unavailable(
-                format!("cannot delete the backup from before the upgrade: {error}").into(),
-            )
-        })
+    async fn delete_store_copies(&self) -> StoreResult<()> {
+        let Some(copies) = &self.copies else { return Ok(()) };
+        let to_error = |error| StoreError::Unavailable(format!("cannot delete a copy of the store: {error}").into());
+        copies.delete(None).map(drop).map_err(to_error)
     }
 
     async fn purge_keeping_records(&self, request: PurgeRequest, lease: Duration) -> StoreResult<PartialPurge> {

@@ -183,11 +183,11 @@ fn log_upgrade(event: &UpgradeEvent) {
         UpgradeEvent::BackedUp(Err(why)) => {
             warn!(target: STORE_TARGET, fact = "upgrade_backup_failed", why, "the store's format is raised without a backup");
         }
-        UpgradeEvent::BackupDeleted(Ok(file)) => {
-            info!(target: STORE_TARGET, fact = "upgrade_backup_deleted", file, "the backup from before the upgrade has expired");
+        UpgradeEvent::CopyDeleted(Ok(file)) => {
+            info!(target: STORE_TARGET, fact = "old_store_deleted", file, "the store from before an upgrade or a restore has expired");
         }
-        UpgradeEvent::BackupDeleted(Err(why)) => {
-            warn!(target: STORE_TARGET, fact = "upgrade_backup_kept", why, "the expired backup from before the upgrade cannot be deleted");
+        UpgradeEvent::CopyDeleted(Err(why)) => {
+            warn!(target: STORE_TARGET, fact = "old_store_kept", why, "the expired store from before an upgrade or a restore cannot be deleted");
         }
     }
 }

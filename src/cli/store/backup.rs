@@ -71,7 +71,7 @@ pub fn restore(context: &ServerContext, args: &FileArgs) -> anyhow::Result<Exit>
         return Ok(Exit::Ok);
     }
     let old_file = match replaced {
-        Some(path) => format!("The previous store is now {path}."),
+        Some(path) => format!("The previous store is now {path}. It is deleted after a week, or by the next erasure."),
         None => "No store was there before. If the server uses another path, repeat this with its --config.".into(),
     };
     print(&format!("Restored {}. {old_file}\nStart the server, then run `belfry restored`.\n", database.display()))?;

@@ -151,10 +151,36 @@ fn the_backup_is_deleted_after_a_week() {
     installation.upgrade("2026-01-22T11:00:00Z");
     assert!(installation.path(BACKUP).exists());
     installation.start("2026-01-22T13:00:00Z");
-    wait_for("the deletion", || {
-        has_logged(&installation, "upgrade_backup_deleted").then_some(()).ok_or_else(String::new)
-    });
+    wait_for("the deletion", || has_logged(&installation, "old_store_deleted").then_some(()).ok_or_else(String::new));
     assert!(!installation.path(BACKUP).exists());
+}
+
+#[test]
+fn the_database_that_a_restore_replaced_is_deleted_a_week_later_or_by_an_erasure() {
+    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    installation.upgrade(TODAY);
+    installation.run("store backup backup.db", &[0]);
+    let store_folder = installation.path("store");
+    let replaced_files = || {
+        let paths = fs::read_dir(&store_folder).unwrap().map(|entry| entry.unwrap().path());
+        Vec::from_iter(paths.filter(|path| path.to_string_lossy().contains(".replaced-")))
+    };
+    // The week counts from the restore, and not from the last write.
+    fs::File::open(installation.store_file()).unwrap().set_modified(UNIX_EPOCH).unwrap();
+    installation.run("store restore backup.db", &[0]);
+    let api = installation.start(TODAY);
+    assert!(!replaced_files().is_empty());
+    erase(&api, &json!({"recipient": "ann"}));
+    assert_eq!(replaced_files().len(), 0);
+    installation.stop();
+
+    installation.run("store restore backup.db", &[0]);
+    assert!(!replaced_files().is_empty());
+    for path in replaced_files() {
+        fs::File::open(path).unwrap().set_modified(UNIX_EPOCH).unwrap();
+    }
+    installation.start(TODAY);
+    wait_for("the deletion", || replaced_files().is_empty().then_some(()).ok_or_else(String::new));
 }
 
 #[test]

@@ -20,5 +20,5 @@ pub enum UpgradeEvent {
     /// The path of a SQLite store's backup, or why there is none.
     BackedUp(Result<String, String>),
     /// The path of the backup that has expired, or why it could not be deleted.
-    BackupDeleted(Result<String, String>),
+    CopyDeleted(Result<String, String>),
 }

@@ -60,9 +60,8 @@ pub trait RetentionStore: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Deletes the copy of the store that was made before its format was raised, if there is one. An erasure cannot
-    /// reach into it.
-    async fn delete_upgrade_backup(&self) -> Result<(), StoreError> {
+    /// Deletes the copies of the store that an upgrade or a restore has left. An erasure cannot reach into them.
+    async fn delete_store_copies(&self) -> Result<(), StoreError> {
         Ok(())
     }
 }
