@@ -36,6 +36,10 @@ fn a_restored_store_starts_paused_voids_codes_and_names_its_broadcasts() {
     call(dir, &server, "PUT", "/v1/recipients/ada", &json!({"email": "ada@example.com"}));
     call(dir, &server, "PUT", &format!("{path}/audience"), &json!({"recipients": {}}));
     call(dir, &server, "POST", &format!("{path}/start"), &json!({}));
+    let request = json!({"name": "Started after the backup", "notification": notification});
+    let ready_path =
+        format!("/v1/broadcasts/{}", call(dir, &server, "POST", "/v1/broadcasts", &request)["id"].as_str().unwrap());
+    call(dir, &server, "PUT", &format!("{ready_path}/audience"), &json!({"recipients": {}}));
     call(dir, &server, "POST", "/v1/codes", &json!({"recipient": "ada", "purpose": "login"}));
     let backup = File::create(dir.join("backup.db")).unwrap();
     assert!(belfry_command(dir, &["store", "backup", "-"], &[]).stdout(backup).status().unwrap().success());
@@ -49,15 +53,24 @@ fn a_restored_store_starts_paused_voids_codes_and_names_its_broadcasts() {
     let server = start(dir);
     assert_ne!(run(dir, &["status", &lost], &[]).code, 0);
     let offer = send(dir, "marketing", &[]);
+    let wait_for_state = |state: &str| {
+        wait_until(state, Duration::from_secs(30), || {
+            (call(dir, &server, "GET", &ready_path, &json!({}))["state"] == state).then_some(())
+        });
+    };
+    wait_for_state("paused");
     for command in [&["restored"][..], &["restored", "release", "--yes"]] {
         let output = run(dir, command, &[]);
-        assert!(output.stdout.contains("Winter sale"), "{output:?}");
+        assert!(output.stdout.contains("Winter sale") && output.stdout.contains("after the backup"), "{output:?}");
     }
+    assert_eq!(call(dir, &server, "POST", &format!("{ready_path}/start"), &json!({}))["why"], "restored");
+    call(dir, &server, "POST", &format!("{ready_path}/resume"), &json!({}));
     call(dir, &server, "POST", "/v1/suppressions", &json!({"channel": "email", "address": "ada@example.com"}));
     run_json(dir, &["pauses", "resume", "all"]);
     wait_until("the repeated opt-out applies", Duration::from_secs(30), || {
         (run_json(dir, &["status", &offer])["state"] == "suppressed").then_some(())
     });
+    wait_for_state("done");
     stop_and_read_log(server);
 
     // The next start is an ordinary one. The code stays void, also after the encryption key has changed.

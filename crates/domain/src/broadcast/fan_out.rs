@@ -72,6 +72,12 @@ impl Broadcast {
         matches!(self.state, BroadcastState::Aborted(_) | BroadcastState::Paused(HaltReason::Cancelled))
     }
 
+    /// Whether it may have sent rows between the backup and the restore. A ready one may have been started meanwhile.
+    #[must_use]
+    pub fn may_have_run_before(&self, restored_at: Option<UnixMs>) -> bool {
+        matches!(self.state, BroadcastState::Ready | BroadcastState::Running) && Some(self.touched_at) <= restored_at
+    }
+
     /// Pauses after the store was restored from a backup: the true progress is unknown, so an operator must decide.
     #[must_use]
     pub fn pause_for_restore(&self) -> Self {

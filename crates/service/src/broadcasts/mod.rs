@@ -269,7 +269,7 @@ impl BroadcastService {
                 if broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now) {
                     return Err(BroadcastError::RowsForgotten);
                 }
-                if command == BroadcastCommand::Start {
+                if command == BroadcastCommand::Start || !broadcast.was_fanned_out() {
                     updated.first_start = Some(broadcast.first_start_as_of(now));
                 }
             }

@@ -194,9 +194,8 @@ impl FanOutLoop<'_> {
             return self.halt(&broadcast, &aborted_broadcast).await;
         }
         let last_loss = self.deps.rows.platform.loss_gate.last_loss();
-        let has_gone_back = restored_at.is_some_and(|at| broadcast.touched_at <= at)
-            || last_loss.is_some_and(|loss| loss.affects(broadcast.touched_at, now));
-        if broadcast.state == BroadcastState::Running && has_gone_back {
+        let has_gone_back = last_loss.is_some_and(|loss| loss.affects(broadcast.touched_at, now));
+        if broadcast.may_have_run_before(restored_at) || (broadcast.state == BroadcastState::Running && has_gone_back) {
             return self.halt(&broadcast, &broadcast.pause_for_restore()).await;
         }
         if !broadcast.is_due(now) {
