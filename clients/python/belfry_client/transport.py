@@ -21,11 +21,11 @@ REPEATABLE = re.compile(r"/v1/(notifications/(batch|search|[^/]+/cancel)|workflo
 
 @dataclass(frozen=True)
 class Retry:
-    """Waits, in seconds, double from `base` to `cap` with full jitter, and are added to what Retry-After asks for."""
+    """Waits, in seconds, double from `base` to `cap` less up to half as jitter, and are added to any Retry-After."""
 
     #: The first counts. Going to another region does not.
     attempts: int = 6
-    base: float = 0.25
+    base: float = 0.5
     cap: float = 10
     #: A longer Retry-After is not cut short: the call ends, and its error says how long to wait.
     longest_wait: float = 60
@@ -42,7 +42,7 @@ class Retry:
         asked = (refused and refused.retry_after) or 0
         if not passes or failures >= self.attempts or asked > self.longest_wait:
             return None
-        return asked + random.uniform(0, min(self.cap, self.base * 2 ** min(failures - 1, 32)))
+        return asked + random.uniform(0.5, 1) * min(self.cap, self.base * 2.0 ** min(failures - 1, 32))
 
 
 class Homes:

@@ -6,7 +6,8 @@ use reqwest::header::{HeaderMap, RETRY_AFTER};
 
 use crate::{Error, system};
 
-/// Exponential backoff: delays double from `base` up to `cap`, with full jitter, and are added to any `Retry-After`.
+/// Exponential backoff: delays double from `base` up to `cap`, less up to half as jitter, and are added to any
+/// `Retry-After`. By default, retries of a `503` last over 12 seconds, which outlasts the upgrade of a server.
 #[derive(Clone, Copy, Debug)]
 pub struct Retry {
     /// Maximum number of attempts, including the first. Region redirects do not count.
@@ -24,7 +25,7 @@ impl Default for Retry {
     fn default() -> Self {
         Self {
             attempts: 6,
-            base: Duration::from_millis(250),
+            base: Duration::from_millis(500),
             cap: Duration::from_secs(10),
             longest_wait: Duration::from_secs(60),
         }
@@ -39,8 +40,11 @@ impl Retry {
             return None;
         }
         let max_backoff = self.base.saturating_mul(2_u32.saturating_pow(failure_count - 1)).min(self.cap);
-        let jitter = system::random_bytes().map_or(u16::MAX, u16::from_be_bytes);
-        Some(retry_after.saturating_add(max_backoff / u32::from(u16::MAX) * u32::from(jitter)))
+        let jitter = system::random_bytes().map_or(u16::MAX, u16::from_be_bytes) / 2;
+        Some(
+            retry_after
+                .saturating_add(max_backoff.saturating_sub(max_backoff / u32::from(u16::MAX) * u32::from(jitter))),
+        )
     }
 }
 

@@ -19,7 +19,7 @@ import (
 const (
 	maxAttempts    = 6
 	attemptTimeout = 10 * time.Second
-	firstBackoff   = 250 * time.Millisecond
+	firstBackoff   = 500 * time.Millisecond
 	maxBackoff     = 10 * time.Second
 	maxRetryAfter  = time.Minute
 )
@@ -78,7 +78,7 @@ func (c *Client) post[T any](ctx context.Context, path, key string, request any)
 			err = json.Unmarshal(response, &result)
 			return result, err
 		}
-		wait := rand.N(backoff)
+		wait := backoff - rand.N(backoff/2)
 		if refused, ok := errors.AsType[*RefusedError](err); ok {
 			if !refused.retryable() {
 				return result, err

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::Duration;
 
 use belfry_client::{Client, Request};
 use belfry_test_support::redis::RedisServer;
-use belfry_test_support::wait::{wait_for_count, wait_until};
+use belfry_test_support::wait::{wait_elapsed, wait_for_count, wait_until};
 use reqwest::Method;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -24,6 +25,8 @@ use crate::kill::sink::{Phase, SmtpSink};
 const BATCH_SIZE: usize = 40;
 const CALLER_COUNT: usize = 4;
 const MAX_INTENTS: usize = 20_000;
+/// The chart's startup probe and `preStop` hook take 6 seconds, and the rest is left for Kubernetes.
+const REPLACEMENT_TIME: Duration = Duration::from_secs(9);
 const HAND_OVER: &[&str] = &["--hand-over"];
 
 /// Two nodes of the last release, and what they share with their successors.
@@ -120,7 +123,8 @@ fn call_through_sdk(address: SocketAddr, ledger: &AcceptLedger, next_index: &Ato
     }
 }
 
-/// As the Helm chart does: all new nodes start together, and the old ones are stopped once those are ready.
+/// As the Helm chart does: all new nodes start together, and the old ones are stopped once those are ready. Until then,
+/// the callers keep their connections to the old ones.
 #[test]
 #[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn a_rollout_under_load_sends_everything_once_and_callers_see_no_error() {
@@ -142,6 +146,7 @@ fn a_rollout_under_load_sends_everything_once_and_callers_see_no_error() {
         let newer_nodes =
             dirs.each_ref().map(|dir| installation.spawn(dir, HAND_OVER)).map(StartingServer::wait_until_started);
         service.route_to(newer_nodes.iter().map(|node| node.address).collect());
+        wait_elapsed(REPLACEMENT_TIME);
         older_nodes.into_iter().for_each(stop_gracefully);
         wait_for_traffic();
         is_done.store(true, Ordering::SeqCst);

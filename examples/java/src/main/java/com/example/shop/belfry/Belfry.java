@@ -31,7 +31,7 @@ public final class Belfry {
 
   private static final int MAX_ATTEMPTS = 6;
   private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(10);
-  private static final long FIRST_BACKOFF_MILLIS = 250;
+  private static final long FIRST_BACKOFF_MILLIS = 500;
   private static final long MAX_BACKOFF_MILLIS = 10_000;
 
   /** Says that Belfry has stored a notification. */
@@ -111,7 +111,7 @@ public final class Belfry {
           throw e;
         }
         long asked = e instanceof RefusedException r ? r.retryAfter().toMillis() : 0;
-        Thread.sleep(asked + ThreadLocalRandom.current().nextLong(backoff));
+        Thread.sleep(asked + ThreadLocalRandom.current().nextLong(backoff / 2, backoff));
         backoff = Math.min(2 * backoff, MAX_BACKOFF_MILLIS);
       }
     }
