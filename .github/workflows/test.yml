@@ -41,5 +41,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          # The upgrade tests build the last release from the history.
+          fetch-depth: 0
       - uses: ./.github/actions/debian
       - run: docker exec debian scripts/test ${{ matrix.tier }}

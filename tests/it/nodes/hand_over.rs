@@ -126,7 +126,6 @@ fn call_through_sdk(address: SocketAddr, ledger: &AcceptLedger, next_index: &Ato
 /// As the Helm chart does: all new nodes start together, and the old ones are stopped once those are ready. Until then,
 /// the callers keep their connections to the old ones.
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn a_rollout_under_load_sends_everything_once_and_callers_see_no_error() {
     let (installation, older_nodes) = Installation::start();
     let service = Proxy::start(older_nodes.iter().map(|node| node.address).collect(), None);
@@ -158,7 +157,6 @@ fn a_rollout_under_load_sends_everything_once_and_callers_see_no_error() {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn without_the_flag_a_node_waits_and_the_older_ones_go_on() {
     let (installation, older_nodes) = Installation::start();
     let dir = installation.newer_dir();
@@ -175,7 +173,6 @@ fn without_the_flag_a_node_waits_and_the_older_ones_go_on() {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn a_node_that_cannot_start_stops_nobody() {
     let (installation, older_nodes) = Installation::start();
     let dir = installation.newer_dir();
@@ -189,7 +186,6 @@ fn a_node_that_cannot_start_stops_nobody() {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn calls_in_flight_finish_before_the_older_nodes_are_stopped() {
     let (installation, older_nodes) = Installation::start();
     installation.start_calls(&older_nodes, Phase::FinalDot);
@@ -207,7 +203,6 @@ fn calls_in_flight_finish_before_the_older_nodes_are_stopped() {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn calls_that_outlast_the_grace_period_are_recorded_as_unknown() {
     let (installation, older_nodes) = Installation::start();
     installation.start_calls(&older_nodes, Phase::FinalDot);
@@ -220,7 +215,6 @@ fn calls_that_outlast_the_grace_period_are_recorded_as_unknown() {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn a_node_that_was_frozen_during_the_hand_over_sends_nothing_more() {
     for phase in [Phase::Greeting, Phase::FinalDot] {
         let (installation, older_nodes) = Installation::start();
@@ -259,7 +253,6 @@ fn raw_request(intent_index: usize) -> String {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn the_older_nodes_send_again_if_the_new_one_is_killed_while_it_waits() {
     let (installation, older_nodes) = Installation::start();
     installation.start_calls(&older_nodes, Phase::FinalDot);
@@ -277,7 +270,6 @@ fn the_older_nodes_send_again_if_the_new_one_is_killed_while_it_waits() {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn the_next_start_finishes_a_hand_over_that_was_killed_after_the_marker_or_the_era() {
     // The marker's value, and the end of the era's name.
     for last_text in ["\r\nunfinished\r\n", "-upgrade\r\n"] {

@@ -1,5 +1,5 @@
-//! An upgrade from the last release, with every node stopped. `BELFRY_TEST_OLDER` is the path of the older binary
-//! (see `scripts/check-upgrade`). The tests that need it are ignored by default.
+//! An upgrade from the last release, with every node stopped. `BELFRY_TEST_OLDER` is the path of the older binary,
+//! which `scripts/test` builds, and `scripts/check-upgrade` is given.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,7 @@ const INTENTS_PER_STEP: usize = 40;
 
 pub(crate) fn older_and_newer_binaries() -> (PathBuf, PathBuf) {
     let newer_binary = PathBuf::from(env!("CARGO_BIN_EXE_belfry"));
-    (std::env::var_os("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade").into(), newer_binary)
+    (std::env::var_os("BELFRY_TEST_OLDER").expect("run scripts/test or scripts/check-upgrade").into(), newer_binary)
 }
 
 pub(super) fn stop_gracefully(mut server: Server) {
@@ -83,7 +83,6 @@ fn bump_schema_version(server_dir: &ServerDir, increment: u8) -> String {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn a_sqlite_upgrade_keeps_queued_deliveries_and_its_backup_is_the_way_back() {
     let (older_binary, newer_binary) = older_and_newer_binaries();
     let sink = SmtpSink::start();
@@ -149,7 +148,6 @@ fn write_resources(server: &Server, name: &str) -> [String; 5] {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn a_trigger_that_the_last_release_accepted_runs_with_its_resources() {
     let (older_binary, newer_binary) = older_and_newer_binaries();
     let store = belfry_test_support::redis::RedisServer::start_default();

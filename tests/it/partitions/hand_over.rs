@@ -40,13 +40,11 @@ fn hand_over_during_a_split(topology: Topology, default_seed: u64) {
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn under_sentinel() {
     hand_over_during_a_split(Topology::Sentinel, 5);
 }
 
 #[test]
-#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn in_a_cluster() {
     hand_over_during_a_split(CLUSTER, 6);
 }
