@@ -224,7 +224,7 @@ impl AppComponents {
             });
         }
         self.start_history(config);
-        self.start_store_copy_expiry();
+        self.start_old_store_expiry();
         self.supervisor.spawn("provider templates", services.platform.clone(), super::provider_templates::refresh);
         let policy_manager = self.policy_manager.clone();
         self.supervisor.spawn("provider overrides", engine.clone(), move |engine, context| {

@@ -60,12 +60,12 @@ pub fn back_up(database: &Path, now: UnixMs) -> io::Result<File> {
 
 /// The copies beside a database: the backup from before its format was raised, and the databases that restores replaced.
 #[derive(Clone)]
-pub struct StoreCopies {
+pub struct OldStores {
     database: PathBuf,
     pub upgrade_backup: PathBuf,
 }
 
-impl StoreCopies {
+impl OldStores {
     pub(crate) fn of(database: &Path) -> Self {
         Self { database: database.to_owned(), upgrade_backup: path_with_suffix(database, ".before-upgrade") }
     }

@@ -43,10 +43,10 @@ impl ExpiredRecord {
 
 #[async_trait]
 impl RetentionStore for SqliteStore {
-    async fn delete_store_copies(&self) -> StoreResult<()> {
-        let Some(copies) = &self.copies else { return Ok(()) };
+    async fn delete_old_stores(&self) -> StoreResult<()> {
+        let Some(old_stores) = &self.old_stores else { return Ok(()) };
         let to_error = |error| StoreError::Unavailable(format!("cannot delete a copy of the store: {error}").into());
-        copies.delete(None).map(drop).map_err(to_error)
+        old_stores.delete(None).map(drop).map_err(to_error)
     }
 
     async fn purge_keeping_records(&self, request: PurgeRequest, lease: Duration) -> StoreResult<PartialPurge> {

@@ -41,7 +41,7 @@ use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
 use parking_lot::Mutex;
 
 use crate::accept::NewNotificationRows;
-use crate::backup::StoreCopies;
+use crate::backup::OldStores;
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::executor::Executor;
@@ -57,7 +57,7 @@ pub struct SqliteStore {
     pub(super) executor: Executor,
     pub(super) logs_changes: AtomicBool,
     /// `None` for a store in memory.
-    pub copies: Option<StoreCopies>,
+    pub old_stores: Option<OldStores>,
     /// The nodes' shares of each send rate limit. Held in memory, because only one process has the file open, so no
     /// share needs to outlive this process.
     shares: Mutex<BTreeMap<String, PaceShares>>,
@@ -72,7 +72,7 @@ impl SqliteStore {
     /// # Errors
     /// [`OpenError`] describes the problem with the file.
     pub fn open(path: &Path, clock: Arc<dyn Clock>) -> Result<Arc<Self>, OpenError> {
-        Ok(Self::new(Executor::Threaded(ThreadedExecutor::open(path, clock)?), Some(StoreCopies::of(path))))
+        Ok(Self::new(Executor::Threaded(ThreadedExecutor::open(path, clock)?), Some(OldStores::of(path))))
     }
 
     /// Creates an empty store in memory, which runs each operation on the calling task.
@@ -84,8 +84,8 @@ impl SqliteStore {
         Self::new(Executor::Inline(Box::new(InlineExecutor::new(clock))), None)
     }
 
-    fn new(executor: Executor, copies: Option<StoreCopies>) -> Arc<Self> {
-        Arc::new(Self { executor, logs_changes: AtomicBool::new(false), copies, shares: Mutex::default() })
+    fn new(executor: Executor, old_stores: Option<OldStores>) -> Arc<Self> {
+        Arc::new(Self { executor, logs_changes: AtomicBool::new(false), old_stores, shares: Mutex::default() })
     }
 
     /// Returns how many reads and writes a store in memory has run. A store in a file does not count them.

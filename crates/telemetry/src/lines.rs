@@ -183,10 +183,10 @@ fn log_upgrade(event: &UpgradeEvent) {
         UpgradeEvent::BackedUp(Err(why)) => {
             warn!(target: STORE_TARGET, fact = "upgrade_backup_failed", why, "the store's format is raised without a backup");
         }
-        UpgradeEvent::CopyDeleted(Ok(file)) => {
+        UpgradeEvent::OldStoreDeleted(Ok(file)) => {
             info!(target: STORE_TARGET, fact = "old_store_deleted", file, "the store from before an upgrade or a restore has expired");
         }
-        UpgradeEvent::CopyDeleted(Err(why)) => {
+        UpgradeEvent::OldStoreDeleted(Err(why)) => {
             warn!(target: STORE_TARGET, fact = "old_store_kept", why, "the expired store from before an upgrade or a restore cannot be deleted");
         }
     }

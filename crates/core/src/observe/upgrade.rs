@@ -19,6 +19,6 @@ pub enum UpgradeEvent {
     FormatRaised(StoreFormat),
     /// The path of a SQLite store's backup, or why there is none.
     BackedUp(Result<String, String>),
-    /// The path of the backup that has expired, or why it could not be deleted.
-    CopyDeleted(Result<String, String>),
+    /// The path of the store from before an upgrade or a restore that has expired, or why it could not be deleted.
+    OldStoreDeleted(Result<String, String>),
 }

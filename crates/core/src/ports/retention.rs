@@ -61,7 +61,7 @@ pub trait RetentionStore: Send + Sync + 'static {
     }
 
     /// Deletes the copies of the store that an upgrade or a restore has left. An erasure cannot reach into them.
-    async fn delete_store_copies(&self) -> Result<(), StoreError> {
+    async fn delete_old_stores(&self) -> Result<(), StoreError> {
         Ok(())
     }
 }

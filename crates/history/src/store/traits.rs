@@ -231,8 +231,8 @@ impl RetentionStore for CombinedStore {
         self.live.append_change(Change::Erased(erasure)).await
     }
 
-    async fn delete_store_copies(&self) -> Result<()> {
-        self.live.delete_store_copies().await
+    async fn delete_old_stores(&self) -> Result<()> {
+        self.live.delete_old_stores().await
     }
 }
 

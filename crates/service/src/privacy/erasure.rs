@@ -191,7 +191,7 @@ impl PrivacyService {
         };
         let stage = step.run(previous_state.stage.clone(), stored_recipient, purposes).await?;
         if stage == ErasureStage::Done {
-            self.retention.delete_store_copies().await?;
+            self.retention.delete_old_stores().await?;
             self.retention.log_erasure(step.to_completed(purposes)).await?;
         }
         if let Some(home) = (self.platform.policy)().regions.intent_home(&caller.tenant, subject.recipient.as_deref()) {
