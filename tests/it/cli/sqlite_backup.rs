@@ -20,7 +20,16 @@ fn call(dir: &Path, server: &ServerProcess, method: &str, path: &str, body: &Val
     let key = fs::read_to_string(dir.join(".belfry/api-key")).unwrap();
     let client = reqwest::blocking::Client::builder().no_proxy().build().unwrap();
     let request = client.request(method.parse().unwrap(), server.url() + path).bearer_auth(key.trim());
-    request.header("idempotency-key", path).json(body).send().unwrap().error_for_status().unwrap().json().unwrap()
+    let idempotency_key = body["name"].as_str().unwrap_or(path).replace(' ', "-");
+    request
+        .header("idempotency-key", idempotency_key)
+        .json(body)
+        .send()
+        .unwrap()
+        .error_for_status()
+        .unwrap()
+        .json()
+        .unwrap()
 }
 
 #[test]
