@@ -1,5 +1,5 @@
 import { NoAnswer, Refused } from "./errors.js";
-/** Waits double from `baseMs` to `capMs`, with full jitter, and are added to what `Retry-After` asks for. */
+/** Waits double from `baseMs` to `capMs`, less up to half as jitter, and are added to any `Retry-After`. */
 export interface Retry {
     /** The first counts. Going to another region does not. */
     attempts: number;

@@ -3,7 +3,7 @@ import { retryKey } from "./calls.js";
 import { NoAnswer, NotFollowed, Refused } from "./errors.js";
 import { logWarnings } from "./warnings.js";
 const MOST_HOPS = 3;
-const RETRY = { attempts: 6, baseMs: 250, capMs: 10_000, longestWaitMs: 60_000 };
+const RETRY = { attempts: 6, baseMs: 500, capMs: 10_000, longestWaitMs: 60_000 };
 /** POSTs that are retried even if the caller gives no key. */
 const REPEATABLE = /^\/v1\/(notifications\/(batch|search|[^/]+\/cancel)|workflows\/[^/]+\/(cancel|play)|promotions(\/preview)?|topics\/[^/]+\/subscribers|recipients(\/[^/]+\/token)?|preferences\/[^/]+\/(link|resubscribe)|test\/reset|withdrawals|inbox\/[^/]+\/(delete|snooze|complete))(\?|$)/;
 export class Transport {
@@ -56,7 +56,7 @@ export class Transport {
         const asked = (error instanceof Refused && error.retryAfterMs) || 0;
         if (failures >= attempts || asked > longestWaitMs || !passes(error, repeatable))
             return undefined;
-        return asked + Math.random() * Math.min(capMs, baseMs * 2 ** (failures - 1));
+        return asked + (1 - Math.random() / 2) * Math.min(capMs, baseMs * 2 ** (failures - 1));
     }
     /** `request` is addressed to `home`. Answers with the last answer, whatever its status. */
     async call(home, request) {

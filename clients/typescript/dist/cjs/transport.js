@@ -7,7 +7,7 @@ const calls_js_1 = require("./calls.js");
 const errors_js_1 = require("./errors.js");
 const warnings_js_1 = require("./warnings.js");
 const MOST_HOPS = 3;
-const RETRY = { attempts: 6, baseMs: 250, capMs: 10_000, longestWaitMs: 60_000 };
+const RETRY = { attempts: 6, baseMs: 500, capMs: 10_000, longestWaitMs: 60_000 };
 /** POSTs that are retried even if the caller gives no key. */
 const REPEATABLE = /^\/v1\/(notifications\/(batch|search|[^/]+\/cancel)|workflows\/[^/]+\/(cancel|play)|promotions(\/preview)?|topics\/[^/]+\/subscribers|recipients(\/[^/]+\/token)?|preferences\/[^/]+\/(link|resubscribe)|test\/reset|withdrawals|inbox\/[^/]+\/(delete|snooze|complete))(\?|$)/;
 class Transport {
@@ -60,7 +60,7 @@ class Transport {
         const asked = (error instanceof errors_js_1.Refused && error.retryAfterMs) || 0;
         if (failures >= attempts || asked > longestWaitMs || !passes(error, repeatable))
             return undefined;
-        return asked + Math.random() * Math.min(capMs, baseMs * 2 ** (failures - 1));
+        return asked + (1 - Math.random() / 2) * Math.min(capMs, baseMs * 2 ** (failures - 1));
     }
     /** `request` is addressed to `home`. Answers with the last answer, whatever its status. */
     async call(home, request) {
