@@ -1,7 +1,5 @@
 """Decides which items of a batch are sent where, and when again. It neither sends nor sleeps."""
 
-import json
-import logging
 from collections import deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -11,7 +9,8 @@ from typing import Any
 
 import httpx
 
-from ._calls import Call, checked_key, json_body, receipt_as
+from ._calls import Call, Id, checked_key, receipt_as
+from ._json import encode, json_body
 from ._operations import Intent
 from .errors import BelfryError, NotFollowed, Refused
 from .results import Accepted
@@ -20,8 +19,6 @@ from .transport import Homes, Retry
 MAX_ITEMS = 1000
 #: The server's limit for a batch, less the JSON around its items.
 MAX_ITEM_BYTES = 8 * 1024 * 1024 - len('{"items": []}')
-
-logger = logging.getLogger("belfry_client")
 
 
 @dataclass
@@ -32,9 +29,9 @@ class Item:
     failures: int = 0
 
     @cached_property
-    def max_bytes(self) -> int:
-        """Its size in a request. No version of httpx writes longer JSON than the defaults of `json.dumps`."""
-        return len(json.dumps(self.body) + ", ")
+    def size(self) -> int:
+        """Its size in a request, with a comma."""
+        return len(encode(self.body)) + 1
 
 
 #: The region that answered, and its result for each item.
@@ -46,11 +43,11 @@ def split(items: list[Item]) -> list[list[Item]]:
     parts: list[list[Item]] = []
     part_bytes = 0
     for item in items:
-        if not parts or len(parts[-1]) == MAX_ITEMS or part_bytes + item.max_bytes > MAX_ITEM_BYTES:
+        if not parts or len(parts[-1]) == MAX_ITEMS or part_bytes + item.size > MAX_ITEM_BYTES:
             parts.append([])
             part_bytes = 0
         parts[-1].append(item)
-        part_bytes += item.max_bytes
+        part_bytes += item.size
     return parts
 
 
@@ -66,7 +63,7 @@ def single_call(item: Item) -> Call[Outcome]:
 
 
 class Batch:
-    def __init__(self, items: Iterable[tuple[str, Intent]], home: str, homes: Homes, retry: Retry) -> None:
+    def __init__(self, items: Iterable[tuple[Id, Intent]], home: str, homes: Homes, retry: Retry) -> None:
         bodies = (json_body({"key": checked_key(key)}, intent) for key, intent in items)
         pending = [Item(position, body) for position, body in enumerate(bodies)]
         self._due = {home: pending} if pending else {}
@@ -90,7 +87,7 @@ class Batch:
 
     @staticmethod
     def call(items: list[Item]) -> Call[Outcome]:
-        if items[0].max_bytes > MAX_ITEM_BYTES:
+        if items[0].size > MAX_ITEM_BYTES:
             return single_call(items[0])
 
         def parse(response: httpx.Response) -> Outcome:

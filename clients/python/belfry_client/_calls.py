@@ -3,20 +3,17 @@
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from datetime import datetime
-from typing import Any, Protocol, runtime_checkable
+from typing import Any
 from urllib.parse import quote
+from uuid import UUID
 
 import httpx
 
+from ._json import encode
 from .errors import NoAnswer, Refused
 
-
-@runtime_checkable
-class Model(Protocol):
-    """A generated model."""
-
-    def to_dict(self) -> dict[str, Any]: ...
+#: An id or an idempotency key.
+type Id = str | UUID
 
 
 @dataclass(frozen=True)
@@ -27,12 +24,14 @@ class Call[T]:
     path: str
     parse: Callable[[httpx.Response], T]
     body: dict[str, Any] | None = None
-    key: str | None = None
+    key: Id | None = None
     query: Mapping[str, Any] | None = None
 
     def request(self, http: httpx.Client | httpx.AsyncClient) -> httpx.Request:
         headers = {} if self.key is None else {"Idempotency-Key": checked_key(self.key)}
-        return http.build_request(self.method, self.path, json=self.body, params=self.query, headers=headers)
+        content = None if self.body is None else encode(self.body)
+        headers |= {"Content-Type": "application/json"} if content else {}
+        return http.build_request(self.method, self.path, content=content, params=self.query, headers=headers)
 
     def result(self, response: httpx.Response) -> T:
         if not response.is_success:
@@ -82,38 +81,18 @@ def path(template: str, **segments: object) -> str:
 
 
 def _path_segment(name: str, value: object) -> str:
-    if not isinstance(value, str):
+    if not isinstance(value, str | UUID):
         raise TypeError(f"{name} must be a string, not {type(value).__name__}")
     if value in ("", ".", ".."):
         raise ValueError(f'{name} must be a non-empty string other than "." and ".."')
-    return quote(value, safe="")
+    return quote(str(value), safe="")
 
 
-def checked_key(key: str) -> str:
+def checked_key(key: Id) -> str:
     """Validates an idempotency key. The server strips quotes around a key in a header, but not in a batch."""
+    key = str(key) if isinstance(key, UUID) else key
     if re.fullmatch(r"[!#-~][!-~]{0,254}", key):
         return key
     raise ValueError(
         "an idempotency key must be 1 to 255 visible ASCII characters and must not start with a double quote"
     )
-
-
-def json_body(fields: Mapping[str, object], base: Model | Mapping[str, Any] | None = None) -> dict[str, Any]:
-    """Builds a request body from keyword arguments, which override `base`. An argument that is None is left out."""
-    merged = base.to_dict() if isinstance(base, Model) else dict(base or {})
-    merged |= {name: value for name, value in fields.items() if value is not None}
-    return {name.removesuffix("_"): _to_json(value, name) for name, value in merged.items()}
-
-
-def _to_json(value: object, field: str) -> object:
-    if value is None or isinstance(value, str | int | float):
-        return value
-    if isinstance(value, datetime):
-        if value.utcoffset() is None:
-            raise ValueError(f"{field} must be a datetime with a time zone")
-        return value.isoformat()
-    if isinstance(value, Mapping):
-        return {name: _to_json(member, f"{field}.{name}") for name, member in value.items()}
-    if isinstance(value, list | tuple):
-        return [_to_json(member, field) for member in value]
-    return value.to_dict() if isinstance(value, Model) else value

@@ -6,7 +6,8 @@ from typing import Any, Unpack
 from uuid import uuid4
 
 from . import params
-from ._calls import Call, Listing, checked_key, json_as, json_body, no_content, path, receipt_as
+from ._calls import Call, Id, Listing, checked_key, json_as, no_content, path, receipt_as
+from ._json import json_body
 from .generated import models
 from .results import Accepted, CodeChecked, CodeSent, Triggered, WorkflowEventSent
 
@@ -15,7 +16,7 @@ Intent = models.NewNotification | Mapping[str, Any]
 # Notifications
 
 
-def send(key: str, intent: Intent | None = None, **fields: Unpack[params.NewNotification]) -> Call[Accepted]:
+def send(key: Id, intent: Intent | None = None, **fields: Unpack[params.NewNotification]) -> Call[Accepted]:
     """Sends a notification. `key` identifies it, such as `order-42/shipped`, and must be the same on every retry."""
     return Call("POST", "/v1/notifications", receipt_as(Accepted.parse), json_body(fields, intent), checked_key(key))
 
@@ -25,7 +26,7 @@ def read(id: str) -> Call[models.Notification]:
     return Call("GET", path("/v1/notifications/{id}", id=id), json_as(models.Notification.from_dict))
 
 
-def cancel(id: str, why: str, *, key: str | None = None) -> Call[models.Cancellation]:
+def cancel(id: str, why: str, *, key: Id | None = None) -> Call[models.Cancellation]:
     """Cancels the deliveries of a notification that have not been sent yet."""
     url = path("/v1/notifications/{id}/cancel", id=id)
     return Call("POST", url, json_as(models.Cancellation.from_dict), {"why": why}, key=key)
@@ -41,7 +42,7 @@ def paginate(path: str, params: Mapping[str, Any] | None = None) -> Listing[dict
     return Listing(path, dict, params)
 
 
-def reset_test_environment(*, key: str | None = None) -> Call[None]:
+def reset_test_environment(*, key: Id | None = None) -> Call[None]:
     """Deletes the messages, idempotency keys and recipients of the `test` environment. Needs one of its keys."""
     return Call("POST", "/v1/test/reset", no_content, key=key)
 
@@ -49,12 +50,12 @@ def reset_test_environment(*, key: str | None = None) -> Call[None]:
 # Brands and categories
 
 
-def put_brand(id: str, *, key: str | None = None, **brand: Unpack[params.NewBrand]) -> Call[models.Brand]:
+def put_brand(id: str, *, key: Id | None = None, **brand: Unpack[params.NewBrand]) -> Call[models.Brand]:
     """Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted."""
     return Call("PUT", path("/v1/brands/{id}", id=id), json_as(models.Brand.from_dict), json_body(brand), key=key)
 
 
-def put_category(name: str, *, key: str | None = None, **category: Unpack[params.NewCategory]) -> Call[models.Category]:
+def put_category(name: str, *, key: Id | None = None, **category: Unpack[params.NewCategory]) -> Call[models.Category]:
     """Creates or replaces a category. Its class cannot change."""
     url = path("/v1/categories/{name}", name=name)
     return Call("PUT", url, json_as(models.Category.from_dict), json_body(category), key=key)
@@ -65,7 +66,7 @@ def read_category(name: str) -> Call[models.Category]:
     return Call("GET", path("/v1/categories/{name}", name=name), json_as(models.Category.from_dict))
 
 
-def delete_category(name: str, *, key: str | None = None) -> Call[None]:
+def delete_category(name: str, *, key: Id | None = None) -> Call[None]:
     """Deletes a category. Recipients' opt-outs are kept."""
     return Call("DELETE", path("/v1/categories/{name}", name=name), no_content, key=key)
 
@@ -80,7 +81,7 @@ def categories() -> Listing[models.Category]:
 
 def trigger(
     workflow: str,
-    key: str,
+    key: Id,
     trigger: models.NewTrigger | Mapping[str, Any] | None = None,
     **fields: Unpack[params.NewTrigger],
 ) -> Call[Triggered]:
@@ -89,7 +90,7 @@ def trigger(
     return Call("POST", url, receipt_as(Triggered.parse), json_body(fields, trigger), checked_key(key))
 
 
-def send_workflow_event(workflow: str, key: str, **fields: Unpack[params.NewWorkflowEvent]) -> Call[WorkflowEventSent]:
+def send_workflow_event(workflow: str, key: Id, **fields: Unpack[params.NewWorkflowEvent]) -> Call[WorkflowEventSent]:
     """Ends the `wait_for` steps that name the event, in the recipient's runs. `key` must be the same on every retry."""
     url = path("/v1/workflows/{workflow}/events", workflow=workflow)
     return Call("POST", url, receipt_as(WorkflowEventSent.parse), json_body(fields), checked_key(key))
@@ -98,10 +99,10 @@ def send_workflow_event(workflow: str, key: str, **fields: Unpack[params.NewWork
 def cancel_workflow(
     workflow: str,
     cancel_key: str,
-    recipients: Sequence[str] | None = None,
+    recipients: Sequence[Id] | None = None,
     *,
     sequence: int | None = None,
-    key: str | None = None,
+    key: Id | None = None,
 ) -> Call[models.WorkflowCancellation]:
     """Cancels the runs of the triggers that have `cancel_key`: all of them, or those of `recipients`.
 
@@ -120,7 +121,7 @@ def withdraw(
     workflow: str | None = None,
     cancel_key: str | None = None,
     sequence: int | None = None,
-    key: str | None = None,
+    key: Id | None = None,
 ) -> Call[models.Withdrawal]:
     """Removes one request's messages from every inbox, and cancels its runs and unsent messages.
 
@@ -156,20 +157,20 @@ def read_run(id: str) -> Call[models.WorkflowRun]:
 # Topics
 
 
-def subscribe(topic: str, recipients: Sequence[str], *, key: str | None = None) -> Call[int]:
+def subscribe(topic: str, recipients: Sequence[Id], *, key: Id | None = None) -> Call[int]:
     """Subscribes up to 1,000 recipients, and returns how many were not subscribers before."""
     url = path("/v1/topics/{topic}/subscribers", topic=topic)
-    return Call("POST", url, json_as(lambda body: int(body["added"])), {"add": recipients}, key=key)
+    return Call("POST", url, json_as(lambda body: int(body["added"])), json_body({"add": recipients}), key=key)
 
 
-def unsubscribe(topic: str, recipients: Sequence[str], *, key: str | None = None) -> Call[int]:
+def unsubscribe(topic: str, recipients: Sequence[Id], *, key: Id | None = None) -> Call[int]:
     """Unsubscribes up to 1,000 recipients, and returns how many were subscribers."""
     url = path("/v1/topics/{topic}/subscribers", topic=topic)
-    return Call("POST", url, json_as(lambda body: int(body["removed"])), {"remove": recipients}, key=key)
+    return Call("POST", url, json_as(lambda body: int(body["removed"])), json_body({"remove": recipients}), key=key)
 
 
 def put_topic(
-    topic: str, *, title: str | None = None, brand: str | None = None, key: str | None = None
+    topic: str, *, title: str | None = None, brand: str | None = None, key: Id | None = None
 ) -> Call[models.Topic]:
     """Replaces a topic's title and brand. Its subscribers are kept."""
     url = path("/v1/topics/{topic}", topic=topic)
@@ -193,7 +194,7 @@ def subscribers(topic: str) -> Listing[models.Subscriber]:
 
 def notify_topic(
     topic: str,
-    key: str,
+    key: Id,
     notification: models.NewTopicNotification | Mapping[str, Any] | None = None,
     **fields: Unpack[params.NewTopicNotification],
 ) -> Call[Triggered]:
@@ -202,18 +203,18 @@ def notify_topic(
     return Call("POST", url, receipt_as(Triggered.parse), json_body(fields, notification), checked_key(key))
 
 
-def recipient_topics(recipient: str) -> Listing[models.RecipientTopic]:
+def recipient_topics(recipient: Id) -> Listing[models.RecipientTopic]:
     """The topics that the recipient subscribes to or has muted."""
     return Listing(path("/v1/recipients/{recipient}/topics", recipient=recipient), models.RecipientTopic.from_dict)
 
 
-def mute_topic(recipient: str, topic: str, *, key: str | None = None) -> Call[None]:
+def mute_topic(recipient: Id, topic: str, *, key: Id | None = None) -> Call[None]:
     """Stops a topic's notifications to the recipient, even if they are subscribed again."""
     url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
     return Call("PUT", url, no_content, key=key)
 
 
-def unmute_topic(recipient: str, topic: str, *, key: str | None = None) -> Call[None]:
+def unmute_topic(recipient: Id, topic: str, *, key: Id | None = None) -> Call[None]:
     """Reverses `mute_topic`."""
     url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
     return Call("DELETE", url, no_content, key=key)
@@ -223,7 +224,7 @@ def unmute_topic(recipient: str, topic: str, *, key: str | None = None) -> Call[
 
 
 def put_recipient(
-    id: str, *, key: str | None = None, **profile: Unpack[params.Profile]
+    id: Id, *, key: Id | None = None, **profile: Unpack[params.Profile]
 ) -> Call[models.StoredRecipient]:
     """Creates a recipient or replaces the whole profile. Registered devices are kept."""
     url = path("/v1/recipients/{id}", id=id)
@@ -231,7 +232,7 @@ def put_recipient(
 
 
 def update_recipient(
-    id: str, *, key: str | None = None, **changes: Unpack[params.ProfilePatch]
+    id: Id, *, key: Id | None = None, **changes: Unpack[params.ProfilePatch]
 ) -> Call[models.StoredRecipient]:
     """Changes the given fields and attributes, and creates the recipient if needed. `None` removes a value."""
     url = path("/v1/recipients/{id}", id=id)
@@ -239,7 +240,7 @@ def update_recipient(
 
 
 def update_recipients(
-    recipients: Sequence[params.ImportedRecipient] | Sequence[params.InlineRecipient], *, key: str | None = None
+    recipients: Sequence[params.ImportedRecipient] | Sequence[params.InlineRecipient], *, key: Id | None = None
 ) -> Call[models.MergedRecipients]:
     """As `update_recipient`, for up to 1,000 recipients. Also imports their `devices` and `preferences`."""
     body = json_body({"recipients": recipients})
@@ -251,68 +252,68 @@ def recipients() -> Listing[models.StoredRecipient]:
     return Listing("/v1/recipients", models.StoredRecipient.from_dict)
 
 
-def read_recipient(id: str) -> Call[models.StoredRecipient]:
+def read_recipient(id: Id) -> Call[models.StoredRecipient]:
     """Returns the profile and the devices, with addresses masked. Raises `not_found` for an unknown recipient."""
     return Call("GET", path("/v1/recipients/{id}", id=id), json_as(models.StoredRecipient.from_dict))
 
 
-def delete_recipient(id: str, *, key: str | None = None) -> Call[None]:
+def delete_recipient(id: Id, *, key: Id | None = None) -> Call[None]:
     """Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept."""
     return Call("DELETE", path("/v1/recipients/{id}", id=id), no_content, key=key)
 
 
-def block_recipient(id: str, reason: str, *, key: str | None = None) -> Call[models.RecipientBlock]:
+def block_recipient(id: Id, reason: str, *, key: Id | None = None) -> Call[models.RecipientBlock]:
     """Stops every message to the recipient, including codes and waiting ones. Others at the address are unaffected."""
     url = path("/v1/recipients/{id}/block", id=id)
     return Call("PUT", url, json_as(models.RecipientBlock.from_dict), {"reason": reason}, key=key)
 
 
-def unblock_recipient(id: str, *, key: str | None = None) -> Call[None]:
+def unblock_recipient(id: Id, *, key: Id | None = None) -> Call[None]:
     """Allows messages to a blocked recipient again. Those that the block has suppressed are not sent."""
     return Call("DELETE", path("/v1/recipients/{id}/block", id=id), no_content, key=key)
 
 
-def recipient_block(id: str) -> Call[models.RecipientBlock]:
+def recipient_block(id: Id) -> Call[models.RecipientBlock]:
     """Returns whether the recipient is `blocked`, and if so `since` when, `by` whom and for which `reason`."""
     return Call("GET", path("/v1/recipients/{id}/block", id=id), json_as(models.RecipientBlock.from_dict))
 
 
 def register_device(
-    recipient: str, device_id: str, *, key: str | None = None, **device: Unpack[params.Device]
+    recipient: Id, device_id: str, *, key: Id | None = None, **device: Unpack[params.Device]
 ) -> Call[models.StoredDevice]:
     """Registers a device for push notifications, or replaces the one that has `device_id`."""
     url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
     return Call("PUT", url, json_as(models.StoredDevice.from_dict), json_body(device), key=key)
 
 
-def remove_device(recipient: str, device_id: str, *, key: str | None = None) -> Call[None]:
+def remove_device(recipient: Id, device_id: str, *, key: Id | None = None) -> Call[None]:
     """Removes a registered device."""
     url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
     return Call("DELETE", url, no_content, key=key)
 
 
 def put_destination(
-    recipient: str, id: str, *, key: str | None = None, **destination: Unpack[params.NewDestination]
+    recipient: Id, id: str, *, key: Id | None = None, **destination: Unpack[params.NewDestination]
 ) -> Call[models.Destination]:
     """Stores a chat or webhook destination, or replaces the one that has `id`."""
     url = path("/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id)
     return Call("PUT", url, json_as(models.Destination.from_dict), json_body(destination), key=key)
 
 
-def remove_destination(recipient: str, id: str, *, key: str | None = None) -> Call[None]:
+def remove_destination(recipient: Id, id: str, *, key: Id | None = None) -> Call[None]:
     """Removes a destination."""
     return Call(
         "DELETE", path("/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id), no_content, key=key
     )
 
 
-def destinations(recipient: str) -> Listing[models.Destination]:
+def destinations(recipient: Id) -> Listing[models.Destination]:
     """The recipient's destinations, with URLs masked."""
     return Listing(path("/v1/recipients/{recipient}/destinations", recipient=recipient), models.Destination.from_dict)
 
 
 def recipient_token(
-    recipient: str,
+    recipient: Id,
     can: Sequence[params.TokenScope],
     *,
     lasts: timedelta | str | None = None,
@@ -332,45 +333,45 @@ def recipient_token(
 # Preferences
 
 
-def read_preferences(recipient: str, *, brand: str | None = None) -> Call[models.StoredPreferences]:
+def read_preferences(recipient: Id, *, brand: str | None = None) -> Call[models.StoredPreferences]:
     """Returns the general choices or those in the workspace `brand` and, in `effective`, each category's result."""
     return _preferences_call("GET", _preferences_path(recipient), brand)
 
 
 def put_preferences(
-    recipient: str, *, brand: str | None = None, key: str | None = None, **choices: Unpack[params.Preferences]
+    recipient: Id, *, brand: str | None = None, key: Id | None = None, **choices: Unpack[params.Preferences]
 ) -> Call[models.StoredPreferences]:
     """Replaces the recipient's general choices, or those in one workspace. Omitted opt-outs are kept."""
     return _preferences_call("PUT", _preferences_path(recipient), brand, _preferences_body(choices), key=key)
 
 
 def update_preferences(
-    recipient: str, *, brand: str | None = None, key: str | None = None, **changes: Unpack[params.Preferences]
+    recipient: Id, *, brand: str | None = None, key: Id | None = None, **changes: Unpack[params.Preferences]
 ) -> Call[models.StoredPreferences]:
     """Changes the given choices and keeps the others. `None` removes a category's frequency or the quiet hours."""
     return _preferences_call("PATCH", _preferences_path(recipient), brand, _preferences_body(changes), key=key)
 
 
-def reset_preferences(recipient: str, *, brand: str | None = None, key: str | None = None) -> Call[None]:
+def reset_preferences(recipient: Id, *, brand: str | None = None, key: Id | None = None) -> Call[None]:
     """Deletes the recipient's choices, so that the defaults apply."""
     return Call("DELETE", _preferences_path(recipient), no_content, query=json_body({"brand": brand}), key=key)
 
 
 def resubscribe(
-    recipient: str, *, category: str, channel: str, brand: str | None = None, key: str | None = None
+    recipient: Id, *, category: str, channel: str, brand: str | None = None, key: Id | None = None
 ) -> Call[models.StoredPreferences]:
     """Undoes an unsubscribe from one category, and records the recipient's consent. Call it only at their request."""
     url = f"{_preferences_path(recipient)}/resubscribe"
     return _preferences_call("POST", url, brand, {"category": category, "channel": channel}, key=key)
 
 
-def preferences_link(recipient: str, **options: Unpack[params.NewPreferencesLink]) -> Call[models.PreferencesLink]:
+def preferences_link(recipient: Id, **options: Unpack[params.NewPreferencesLink]) -> Call[models.PreferencesLink]:
     """Creates a link to the hosted preferences page."""
     url = f"{_preferences_path(recipient)}/link"
     return Call("POST", url, json_as(models.PreferencesLink.from_dict), json_body(options))
 
 
-def _preferences_path(recipient: str) -> str:
+def _preferences_path(recipient: Id) -> str:
     return path("/v1/preferences/{recipient}", recipient=recipient)
 
 
@@ -379,7 +380,7 @@ def _preferences_body(choices: params.Preferences) -> dict[str, Any]:
 
 
 def _preferences_call(
-    method: str, url: str, brand: str | None, body: dict[str, Any] | None = None, *, key: str | None = None
+    method: str, url: str, brand: str | None, body: dict[str, Any] | None = None, *, key: Id | None = None
 ) -> Call[models.StoredPreferences]:
     return Call(
         method, url, json_as(models.StoredPreferences.from_dict), body, query=json_body({"brand": brand}), key=key
@@ -389,13 +390,13 @@ def _preferences_call(
 # One-time codes
 
 
-def send_code(key: str, **fields: Unpack[params.NewCode]) -> Call[CodeSent]:
+def send_code(key: Id, **fields: Unpack[params.NewCode]) -> Call[CodeSent]:
     """Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing."""
     return Call("POST", "/v1/codes", receipt_as(CodeSent.parse), json_body(fields), checked_key(key))
 
 
 def check_code(
-    *, recipient: str, purpose: str, code: str, key: str | None = None, binding: str | None = None
+    *, recipient: Id, purpose: str, code: str, key: Id | None = None, binding: str | None = None
 ) -> Call[CodeChecked]:
     """Checks a code that the user entered. A wrong code does not raise, so test `valid`.
 

@@ -77,7 +77,7 @@ class SyncMethods(ABC):
     send_code = method(operations.send_code)
     check_code = method(operations.check_code)
 
-    def send_batch(self, items: Iterable[tuple[str, operations.Intent]]) -> list[Accepted | BelfryError]:
+    def send_batch(self, items: Iterable[tuple[Id, operations.Intent]]) -> list[Accepted]:
         """Sends pairs of key and notification, and returns their results in the same order.
 
         It makes as many requests as their number and size need. Items of other regions are sent there, and items that

@@ -121,7 +121,7 @@ class AsyncBelfry:
     send_code = async_method(operations.send_code)
     check_code = async_method(operations.check_code)
 
-    async def send_batch(self, items: Iterable[tuple[str, operations.Intent]]) -> list[Accepted | BelfryError]:
+    async def send_batch(self, items: Iterable[tuple[Id, operations.Intent]]) -> list[Accepted]:
         """Sends pairs of key and notification, and returns their results in the same order.
 
         It makes as many requests as their number and size need. Items of other regions are sent there, and items that
