@@ -3,11 +3,11 @@
 from .async_client import AsyncBelfry, AsyncMailbox
 from .attachments import attachment
 from .client import Belfry, Mailbox
-from .errors import BelfryError, NoAnswer, NotFollowed, Refused
+from .errors import BatchFailed, BelfryError, NoAnswer, NotFollowed, Refused
 from .results import Accepted, CodeChecked, CodeSent, Triggered, WorkflowEventSent
 from .transport import Retry
 from .webhooks import InvalidWebhook, Webhook, WebhookVerifier
 
 __all__ = ["Accepted", "Belfry", "BelfryError", "Mailbox", "NoAnswer", "NotFollowed", "Refused", "Retry", "Triggered"]
 __all__ += ["AsyncBelfry", "AsyncMailbox", "CodeChecked", "CodeSent", "InvalidWebhook", "Webhook", "WebhookVerifier"]
-__all__ += ["WorkflowEventSent", "attachment"]
+__all__ += ["BatchFailed", "WorkflowEventSent", "attachment"]

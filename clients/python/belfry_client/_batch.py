@@ -12,7 +12,7 @@ import httpx
 from ._calls import Call, Id, checked_key, receipt_as
 from ._json import encode, json_body
 from ._operations import Intent
-from .errors import BelfryError, NotFollowed, Refused
+from .errors import BatchFailed, BelfryError, NotFollowed, Refused
 from .results import Accepted
 from .transport import Homes, Retry
 
@@ -119,13 +119,13 @@ class Batch:
         else:
             self._results |= {item.position: error for item in items}
 
-    def results(self) -> list[Accepted | BelfryError]:
-        """Returns the results. It also logs failures, which a caller that ignores them would otherwise never see."""
+    def results(self) -> list[Accepted]:
+        """Raises `BatchFailed` unless every item was accepted."""
         results = [self._results[position] for position in range(len(self._results))]
-        if errors := [result for result in results if isinstance(result, BelfryError)]:
-            message = "Belfry: %d of %d notifications in a batch failed; the first: %s"
-            logger.warning(message, len(errors), len(results), errors[0])
-        return results
+        accepted = [result for result in results if isinstance(result, Accepted)]
+        if len(accepted) < len(results):
+            raise BatchFailed(results)
+        return accepted
 
     def _reschedule(self, item: Item, refused: Refused, home: str) -> None:
         if refused.elsewhere is not None:

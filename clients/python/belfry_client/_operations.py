@@ -403,7 +403,7 @@ def check_code(
     Each call gets a random idempotency key. Pass `key` only to retry the same form submission yourself, and never
     derive it from the code. A code that was sent with a `binding` is valid only with the same text.
     """
-    body = {"recipient": recipient, "purpose": purpose, "code": code}
+    body = json_body({"recipient": recipient, "purpose": purpose, "code": code})
     if binding is not None:
         body["binding"] = binding
     key = str(uuid4()) if key is None else checked_key(key)

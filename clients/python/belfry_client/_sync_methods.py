@@ -9,6 +9,7 @@ import httpx
 
 from . import _operations as operations
 from ._batch import Batch
+from ._calls import Id
 from ._methods import iterator, method, run
 from .errors import BelfryError
 from .results import Accepted
@@ -81,8 +82,8 @@ class SyncMethods(ABC):
         """Sends pairs of key and notification, and returns their results in the same order.
 
         It makes as many requests as their number and size need. Items of other regions are sent there, and items that
-        failed temporarily are retried without the rest. If a request fails as a whole, each of its items has that
-        error. Errors are returned and logged, not raised.
+        failed temporarily are retried without the rest. If any item failed, it raises `BatchFailed` once all have been
+        tried. If a request fails as a whole, each of its items has that error.
         """
         batch = Batch(items, self._home, self._homes, self._retry)
         while due := batch.next_round():

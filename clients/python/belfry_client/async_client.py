@@ -11,7 +11,7 @@ import httpx
 
 from . import _operations as operations
 from ._batch import Batch
-from ._calls import Call, json_as, no_content
+from ._calls import Call, Id, json_as, no_content
 from ._methods import async_iterator, async_method, run_async
 from .errors import BelfryError
 from .generated import AuthenticatedClient
@@ -125,8 +125,8 @@ class AsyncBelfry:
         """Sends pairs of key and notification, and returns their results in the same order.
 
         It makes as many requests as their number and size need. Items of other regions are sent there, and items that
-        failed temporarily are retried without the rest. If a request fails as a whole, each of its items has that
-        error. Errors are returned and logged, not raised.
+        failed temporarily are retried without the rest. If any item failed, it raises `BatchFailed` once all have been
+        tried. If a request fails as a whole, each of its items has that error.
         """
         batch = Batch(items, self._home, self._homes, self._retry)
         while due := batch.next_round():

@@ -6,6 +6,8 @@ from typing import Any
 
 import httpx
 
+from .results import Accepted
+
 
 class BelfryError(Exception):
     pass
@@ -61,6 +63,19 @@ class NotFollowed(BelfryError):
 
     def __str__(self) -> str:
         return "the request belongs to {}, {}".format(*self.args)
+
+
+class BatchFailed(BelfryError):
+    """Some items of a batch failed. The others were accepted, and it is safe to send all of them again."""
+
+    def __init__(self, results: list[Accepted | BelfryError]):
+        super().__init__(results)
+        #: One for each item, in their order.
+        self.results = results
+
+    def __str__(self) -> str:
+        errors = [result for result in self.results if isinstance(result, BelfryError)]
+        return f"{len(errors)} of {len(self.results)} notifications in a batch failed; the first: {errors[0]}"
 
 
 def _retry_after(text: str) -> float | None:

@@ -3,6 +3,9 @@
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any, Literal, Required, TypedDict
+from zoneinfo import ZoneInfo
+
+from ._calls import Id
 
 Json = Mapping[str, Any]
 Channel = Literal["email", "sms", "push", "apns", "fcm", "web_push", "expo", "webhook", "chat", "inbox", "whatsapp"]
@@ -53,11 +56,11 @@ class CodeAddresses(TypedDict, total=False):
     devices: Sequence[Device]
     app: str
     locale: str
-    time_zone: str
+    time_zone: str | ZoneInfo
 
 
 class Recipient(CodeAddresses, total=False):
-    recipient: str
+    recipient: Id
     activity: str
     chat: str
     webhook: str
@@ -99,7 +102,7 @@ class _ProfileFields(TypedDict, total=False):
     email: str | None
     phone: str | None
     locale: str | None
-    time_zone: str | None
+    time_zone: str | ZoneInfo | None
     sequence: int | None
 
 
@@ -114,7 +117,7 @@ class ProfilePatch(_ProfileFields, total=False):
 
 
 class InlineRecipient(ProfilePatch):
-    id: str
+    id: Id
 
 
 class _Message(TypedDict, total=False):
@@ -151,14 +154,14 @@ class NewTopicNotification(_Message, total=False):
 
 class NewWorkflowEvent(TypedDict, total=False):
     event: Required[str]
-    recipient: Required[str]
+    recipient: Required[Id]
     data: Mapping[str, Any] | None
     #: Limits the event to the triggers with this cancel key.
     cancel_key: str | None
 
 
 class TriggerAudience(TypedDict, total=False):
-    recipients: Sequence[str | InlineRecipient]
+    recipients: Sequence[Id | InlineRecipient]
     topics: Sequence[str]
 
 
@@ -187,7 +190,7 @@ class NewTrigger(TypedDict, total=False):
 
 
 class NewCode(TypedDict, total=False):
-    recipient: Required[str]
+    recipient: Required[Id]
     purpose: Required[str]
     binding: str | None
     to: CodeAddresses | None
@@ -225,7 +228,7 @@ class WorkspaceDefaults(TypedDict, total=False):
 class QuietHours(TypedDict, total=False):
     start: Required[str]
     end: Required[str]
-    time_zone: str
+    time_zone: str | ZoneInfo
 
 
 class SwitchName(TypedDict, total=False):

@@ -3,7 +3,7 @@
 import json
 
 import httpx
-from belfry_client import Refused, attachment
+from belfry_client import BatchFailed, Refused, attachment
 
 MIB = 1024 * 1024
 
@@ -13,6 +13,12 @@ def accepted(key):
 
 
 class BatchTests:
+    def failed_batch(self, belfry, items, message=""):
+        with self.assertRaises(BatchFailed) as raised:
+            self.result(belfry.send_batch(items))
+        self.assertIn(message, str(raised.exception))
+        return raised.exception.results
+
     def limited_to(self, batch_bytes):
         """Returns a client of a mock with the server's limits, and the keys of each request that it accepted."""
         requests = []
@@ -37,8 +43,7 @@ class BatchTests:
         for count, intent, sizes in [(2001, {}, [1000, 1000, 1]), (110, pdf, [104, 6]), (0, {}, [])]:
             belfry, requests = self.limited_to(8 * MIB)
             keys = [f"item-{number}" for number in range(count)]
-            with self.assertNoLogs("belfry_client"):
-                results = self.result(belfry.send_batch((key, intent) for key in keys))
+            results = self.result(belfry.send_batch((key, intent) for key in keys))
             self.assertEqual([result.id for result in results], keys)
             self.assertEqual([len(request) for request in requests], sizes)
 
@@ -48,12 +53,10 @@ class BatchTests:
         self.assertEqual([result.id for result in self.result(belfry.send_batch(items))], ["a", "large", "b", "c"])
         self.assertEqual(requests, [["a"], "large", ["b", "c"]])
 
-    def test_a_batch_that_a_proxy_refuses_is_halved_and_failures_are_logged(self):
+    def test_a_batch_that_a_proxy_refuses_is_halved_and_a_failure_is_raised_with_all_results(self):
         belfry, requests = self.limited_to(1000)
         items = [(key, {"data": "x" * (2000 if key == "c" else 400)}) for key in "abcde"]
-        with self.assertLogs("belfry_client", "WARNING") as logs:
-            results = self.result(belfry.send_batch(items))
+        results = self.failed_batch(belfry, items, "1 of 5 notifications in a batch failed; the first: status 413")
         outcomes = [result.status if isinstance(result, Refused) else result.id for result in results]
         self.assertEqual(outcomes, ["a", "b", 413, "d", "e"])
         self.assertEqual(requests, [["a", "b"], ["d", "e"]])
-        self.assertRegex(logs.output[0], "1 of 5 notifications in a batch failed; the first: status 413")

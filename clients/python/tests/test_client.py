@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 import httpx
 
-from belfry_client import Belfry, NoAnswer, NotFollowed, Refused, Retry
+from belfry_client import BatchFailed, Belfry, NoAnswer, NotFollowed, Refused, Retry
 from belfry_client.generated.api.notifications import search, send
 from belfry_client.generated.models import Content, NewNotification, Notification, Recipient, Search
 
@@ -88,7 +88,9 @@ class Client(unittest.TestCase):
         self.assertRaisesRegex(Refused, "not_found", belfry.read, accepted.id)
 
         items = [("abroad", abroad), ("here", mail(recipient="eu-1")), ("bad", mail("no address", recipient="us-2"))]
-        told = [one.code if isinstance(one, Refused) else (one.home, one.replayed) for one in belfry.send_batch(items)]
+        with self.assertRaises(BatchFailed) as raised:
+            belfry.send_batch(items)
+        told = [one.code if isinstance(one, Refused) else (one.home, one.replayed) for one in raised.exception.results]
         self.assertEqual(told, [(OTHER, True), (URL, False), "invalid"])
 
         async def generated():

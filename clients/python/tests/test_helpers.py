@@ -7,7 +7,11 @@ import os
 import re
 import unittest
 from collections.abc import AsyncIterator, Iterator
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from uuid import uuid4
+from zoneinfo import ZoneInfo
 
 import httpx
 from batches import BatchTests
@@ -62,13 +66,37 @@ class HelperTests:
         with self.assertRaisesRegex(ValueError, "send_at must be a datetime with a time zone"):
             result(belfry.send("naive", class_="receipt", send_at=datetime(2030, 1, 1), **shared))
 
+    def test_the_values_of_an_orm_are_sent(self):
+        belfry, result, person = self.belfry, self.result, uuid4()
+        profile = {"time_zone": ZoneInfo("Europe/Berlin"), "attributes": {"renews": date(2027, 3, 4)}}
+        result(belfry.update_recipient(person, email=self.email, **profile))
+        stored = result(belfry.read_recipient(person)).to_dict()
+        self.assertEqual((stored["time_zone"], stored["attributes"]), ("Europe/Berlin", {"renews": "2027-03-04"}))
+        self.assertEqual(result(belfry.subscribe(str(person), [person])), 1)
+
+        plan = Enum("Plan", {"PRO": "pro"}).PRO
+        orders = {"19.90": Decimal("19.90"), "100": Decimal("1E+2"), "pro": plan, "08:30:00": time(8, 30), str(person): person}
+        shipped = {"class": "receipt", "recipient": person, "template": "order_shipped"}
+        mailbox = belfry.mailbox(self.email)
+        for text, order in orders.items():
+            result(belfry.send_batch([(uuid4(), {**shipped, "data": {"order": order}})]))
+            self.assertIn(f" {text} ", result(mailbox.next(60)).to_dict()["message"]["subject"])
+
+    def test_a_decimal_is_a_number_and_a_value_without_a_json_form_is_named(self):
+        belfry, requests = self.scripted((202, TAKEN))
+        self.result(belfry.send(uuid4(), data={"due": Decimal("-0.50"), "text": "0.50"}))
+        self.assertEqual(requests[0].content, b'{"data":{"due":-0.50,"text":"0.50"}}')
+        for value, error in [({1, 2}, "data.tags is a set"), (Decimal("NaN"), "data.tags must be a finite number")]:
+            with self.assertRaisesRegex((TypeError, ValueError), error):
+                self.result(belfry.send("key", data={"tags": value}))
+
     def test_a_brand_applies_to_a_notification_a_batch_item_and_a_code(self):
         belfry, result, to = self.belfry, self.result, {"email": self.email}
         result(belfry.http.put("/v1/brands/acme", json={"name": "Acme Rockets"})).raise_for_status()
         result(belfry.send(self.name, class_="transactional", to=to, template="welcome", brand="acme"))
         welcome = {"class": "transactional", "to": to, "template": "welcome"}
         items = [(f"{self.name}-{brand}", {**welcome, "brand": brand}) for brand in ("acme", "missing")]
-        item, unknown = result(belfry.send_batch(items))
+        item, unknown = self.failed_batch(belfry, items)
         self.assertFalse(item.replayed)
         self.assertRegex(str(unknown), "422.*/brand")
         result(belfry.send_code(f"{self.name}-code", recipient=self.name, purpose="login", to=to, brand="acme"))
@@ -212,7 +240,7 @@ class HelperTests:
         first = [{"key": "a", "status": 503}, moved("b", "https://us.example"), moved("c", "http://us.example")]
         pages = [[*first, accepted("d")], [accepted("a")], [accepted("b")]]
         belfry, _ = self.scripted(*((200, {"data": page}) for page in pages))
-        a, b, c, d = self.result(belfry.send_batch((key, {}) for key in "abcd"))
+        a, b, c, d = self.failed_batch(belfry, ((key, {}) for key in "abcd"))
         self.assertEqual([a.home, b.home, d.home], ["https://eu.example", "https://us.example", "https://eu.example"])
         self.assertIn("not https", str(c))
 

@@ -53,11 +53,11 @@ impl Client {
     /// Sends any number of intents, each under its own idempotency key, and returns their results in the same order.
     /// They are split into requests of at most 1,000 items and 8 MiB, and a larger intent is sent alone. Items that
     /// belong to another region are sent there. Items that the store temporarily could not accept are retried without
-    /// the rest. If a request fails as a whole, each of its items gets that error, so check every result.
+    /// the rest. If a request fails as a whole, each of its items gets that error.
     ///
     /// # Errors
-    /// A key is invalid; nothing was sent.
-    pub async fn send_batch<K: AsRef<str>>(&self, items: &[(K, Intent)]) -> Result<ItemResults, Error> {
+    /// [`Error::BatchFailed`] if any item failed, once all have been tried. If a key is invalid, nothing was sent.
+    pub async fn send_batch<K: AsRef<str>>(&self, items: &[(K, Intent)]) -> Result<Vec<Accepted>, Error> {
         items.iter().try_for_each(|(key, _)| check_key(key.as_ref()))?;
         let mut progress = Progress::default();
         if !items.is_empty() {
@@ -74,7 +74,10 @@ impl Client {
                 tokio::time::sleep(delay).await;
             }
         }
-        Ok(progress.results.into_values().collect())
+        if progress.results.values().any(Result::is_err) {
+            return Err(Error::BatchFailed(progress.results.into_values().collect()));
+        }
+        progress.results.into_values().collect()
     }
 
     /// Sends each pending item once, in order. Only one request is encoded at a time.

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
+use crate::Accepted;
+
 /// A client error. No variant contains an API key, a recipient address or a message body.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -25,6 +27,10 @@ pub enum Error {
     /// accepted.
     #[error("the request belongs to {home}, {why}")]
     NotFollowed { home: String, why: &'static str },
+    /// Some items of a batch failed. It holds each item's result, in their order. The others were accepted, and it is safe
+    /// to send all of them again.
+    #[error("{}", describe_batch(.0))]
+    BatchFailed(Vec<Result<Accepted, Self>>),
     /// An error from a [`SendStore`](crate::SendStore).
     #[error("the store of pending sends failed")]
     Store(#[source] Arc<std::io::Error>),
@@ -41,6 +47,12 @@ pub enum Error {
     /// mailbox.
     #[error("timed out after {within:?} waiting for {what}")]
     NotInTime { what: &'static str, within: Duration },
+}
+
+fn describe_batch(results: &[Result<Accepted, Error>]) -> String {
+    let errors = Vec::from_iter(results.iter().filter_map(|result| result.as_ref().err()));
+    let first = errors.first().map(ToString::to_string).unwrap_or_default();
+    format!("{} of {} notifications in a batch failed; the first: {first}", errors.len(), results.len())
 }
 
 impl Error {

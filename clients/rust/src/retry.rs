@@ -58,6 +58,7 @@ fn is_retryable(error: &Error, is_idempotent: bool) -> bool {
         Error::Usage(_)
         | Error::Unreadable(_)
         | Error::NotFollowed { .. }
+        | Error::BatchFailed(_)
         | Error::Store(_)
         | Error::MaybeKept { .. }
         | Error::NotInTime { .. } => false,

@@ -1,5 +1,4 @@
-// Fits the items of `sendBatch` into requests that the server accepts, and logs the items that failed.
-import { BelfryError } from "./errors.js";
+// Fits the items of `sendBatch` into requests that the server accepts.
 const MAX_ITEMS = 1000;
 /** The server's limit for a batch, less the JSON around its items. */
 const MAX_ITEM_BYTES = 8 * 1024 * 1024 - '{"items":[]}'.length;
@@ -26,11 +25,4 @@ export function splitBatch(entries) {
 export function halve({ entries }) {
     const middle = Math.ceil(entries.length / 2);
     return [{ entries: entries.slice(0, middle) }, { entries: entries.slice(middle) }];
-}
-/** Errors are returned and not thrown, so a caller that ignores the results would otherwise never learn of them. */
-export function warnOfFailures(results) {
-    const errors = results.filter((result) => result instanceof BelfryError);
-    if (!errors[0])
-        return;
-    console.warn(`Belfry: ${errors.length} of ${results.length} notifications in a batch failed; the first: ${errors[0].message}`);
 }

@@ -1,4 +1,5 @@
 import type { components } from "../generated/schema.js";
+import type { Accepted } from "./index.js";
 export type Problem = components["schemas"]["Problem"];
 /** After any of these it is safe to send the same under the same key again. None holds a key, an address or a body. */
 export declare class BelfryError extends Error {
@@ -26,4 +27,11 @@ export declare class NotFollowed extends BelfryError {
     readonly home: string;
     name: string;
     constructor(home: string, why: string);
+}
+/** Some items of a batch failed. The others were accepted, and it is safe to send all of them again. */
+export declare class BatchFailed extends BelfryError {
+    readonly results: (Accepted | BelfryError)[];
+    name: string;
+    /** `results`: one for each item, in their order. */
+    constructor(results: (Accepted | BelfryError)[]);
 }

@@ -42,6 +42,17 @@ export class NotFollowed extends BelfryError {
         this.home = home;
     }
 }
+/** Some items of a batch failed. The others were accepted, and it is safe to send all of them again. */
+export class BatchFailed extends BelfryError {
+    results;
+    name = "BatchFailed";
+    /** `results`: one for each item, in their order. */
+    constructor(results) {
+        const errors = results.filter((result) => result instanceof BelfryError);
+        super(`${errors.length} of ${results.length} notifications in a batch failed; the first: ${errors[0]?.message}`);
+        this.results = results;
+    }
+}
 /** Seconds, or a date as proxies may write it. */
 function retryAfter(text) {
     if (text === null)

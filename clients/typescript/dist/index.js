@@ -1,11 +1,11 @@
 // A client of Belfry. Every send has one key, which stays the same through retries and on the way to another region.
 import createClient from "openapi-fetch";
-import { halve, splitBatch, warnOfFailures } from "./batches.js";
+import { halve, splitBatch } from "./batches.js";
 import { checked, inPath, paginate, unwrap, withKey } from "./calls.js";
-import { BelfryError, NoAnswer, Refused } from "./errors.js";
+import { BatchFailed, BelfryError, NoAnswer, Refused } from "./errors.js";
 import { CatalogMethods } from "./catalog.js";
 import { Transport, pause } from "./transport.js";
-export { BelfryError, NoAnswer, NotFollowed, Refused } from "./errors.js";
+export { BatchFailed, BelfryError, NoAnswer, NotFollowed, Refused } from "./errors.js";
 export { paginate, unwrap } from "./calls.js";
 export { attachment } from "./attachments.js";
 export { InvalidWebhook, WebhookVerifier } from "./webhooks.js";
@@ -39,8 +39,8 @@ export class Belfry extends CatalogMethods {
     }
     /**
      * Sends the items in as many requests as their number and size need, and returns their results in the same order.
-     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a request
-     * fails as a whole, each of its items has that error. Errors are returned and logged, not thrown.
+     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If any item
+     * failed, it throws `BatchFailed` once all have been tried. If a request fails as a whole, each of its items has that error.
      */
     async sendBatch(items, { signal } = {}) {
         items.forEach((item) => checked(item.key));
@@ -70,8 +70,9 @@ export class Belfry extends CatalogMethods {
             await pause(longest, signal);
             round = next;
         }
-        warnOfFailures(results);
-        return results;
+        if (results.every((result) => !(result instanceof BelfryError)))
+            return results;
+        throw new BatchFailed(results);
     }
     /** Sends each region's items, and yields the items of each request with its outcome. */
     async *#sendRound(round, signal) {

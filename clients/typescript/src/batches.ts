@@ -1,6 +1,4 @@
-// Fits the items of `sendBatch` into requests that the server accepts, and logs the items that failed.
-
-import { BelfryError } from "./errors.js";
+// Fits the items of `sendBatch` into requests that the server accepts.
 
 const MAX_ITEMS = 1000;
 /** The server's limit for a batch, less the JSON around its items. */
@@ -35,11 +33,4 @@ export function splitBatch<T extends { item: object }>(entries: readonly T[]): B
 export function halve<T>({ entries }: BatchPart<T>): BatchPart<T>[] {
   const middle = Math.ceil(entries.length / 2);
   return [{ entries: entries.slice(0, middle) }, { entries: entries.slice(middle) }];
-}
-
-/** Errors are returned and not thrown, so a caller that ignores the results would otherwise never learn of them. */
-export function warnOfFailures(results: readonly unknown[]): void {
-  const errors = results.filter((result) => result instanceof BelfryError);
-  if (!errors[0]) return;
-  console.warn(`Belfry: ${errors.length} of ${results.length} notifications in a batch failed; the first: ${errors[0].message}`);
 }

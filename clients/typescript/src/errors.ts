@@ -1,4 +1,5 @@
 import type { components } from "../generated/schema.js";
+import type { Accepted } from "./index.js";
 
 export type Problem = components["schemas"]["Problem"];
 
@@ -50,6 +51,17 @@ export class NotFollowed extends BelfryError {
     why: string,
   ) {
     super(`the request belongs to ${home}, ${why}`);
+  }
+}
+
+/** Some items of a batch failed. The others were accepted, and it is safe to send all of them again. */
+export class BatchFailed extends BelfryError {
+  override name = "BatchFailed";
+
+  /** `results`: one for each item, in their order. */
+  constructor(readonly results: (Accepted | BelfryError)[]) {
+    const errors = results.filter((result) => result instanceof BelfryError);
+    super(`${errors.length} of ${results.length} notifications in a batch failed; the first: ${errors[0]?.message}`);
   }
 }
 

@@ -2,14 +2,14 @@
 
 import createClient, { type Client } from "openapi-fetch";
 
-import { type BatchPart, halve, splitBatch, warnOfFailures } from "./batches.js";
+import { type BatchPart, halve, splitBatch } from "./batches.js";
 import { type ActionOptions, type CallOptions, checked, inPath, paginate, unwrap, withKey } from "./calls.js";
-import { BelfryError, NoAnswer, Refused } from "./errors.js";
+import { BatchFailed, BelfryError, NoAnswer, Refused } from "./errors.js";
 import type { components, paths } from "../generated/schema.js";
 import { CatalogMethods } from "./catalog.js";
 import { type Options, Transport, pause } from "./transport.js";
 
-export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
+export { BatchFailed, BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
 export type { components, paths } from "../generated/schema.js";
 export type { Options, Retry } from "./transport.js";
 export { type ActionOptions, type CallOptions, paginate, unwrap } from "./calls.js";
@@ -89,10 +89,10 @@ export class Belfry extends CatalogMethods {
 
   /**
    * Sends the items in as many requests as their number and size need, and returns their results in the same order.
-   * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a request
-   * fails as a whole, each of its items has that error. Errors are returned and logged, not thrown.
+   * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If any item
+   * failed, it throws `BatchFailed` once all have been tried. If a request fails as a whole, each of its items has that error.
    */
-  async sendBatch(items: BatchItem[], { signal }: CallOptions = {}): Promise<(Accepted | BelfryError)[]> {
+  async sendBatch(items: BatchItem[], { signal }: CallOptions = {}): Promise<Accepted[]> {
     items.forEach((item) => checked(item.key));
     const results = new Array<Accepted | BelfryError>(items.length);
     let round = new Map<string, Open[]>();
@@ -117,8 +117,8 @@ export class Belfry extends CatalogMethods {
       await pause(longest, signal);
       round = next;
     }
-    warnOfFailures(results);
-    return results;
+    if (results.every((result): result is Accepted => !(result instanceof BelfryError))) return results;
+    throw new BatchFailed(results);
   }
 
   /** Sends each region's items, and yields the items of each request with its outcome. */

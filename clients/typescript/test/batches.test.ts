@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { attachment, type BatchItem, Belfry, BelfryError, Refused } from "belfry-client";
 
-import { belfry } from "./server.js";
+import { belfry, failureOf } from "./server.js";
 
 const MIB = 1024 * 1024;
 
@@ -29,8 +29,7 @@ const item = (key: string, text = ""): BatchItem => ({ key, class: "receipt", to
 const outcomes = (results: (BelfryError | { id: string })[]) =>
   results.map((result) => (result instanceof Refused ? result.status : result instanceof BelfryError ? result : result.id));
 
-test("a batch is split by count, and by its size in bytes", async (context) => {
-  const warn = context.mock.method(console, "warn");
+test("a batch is split by count, and by its size in bytes", async () => {
   for (const { count, text, sizes } of [
     { count: 2001, text: "", sizes: [1000, 1000, 1] },
     { count: 110, text: "é".repeat(40_000), sizes: [104, 6] },
@@ -41,16 +40,14 @@ test("a batch is split by count, and by its size in bytes", async (context) => {
     assert.deepEqual(outcomes(await client.sendBatch(keys.map((key) => item(key, text)))), keys);
     assert.deepEqual(requests.map((request) => (request === 413 ? request : request.length)), sizes);
   }
-  assert.equal(warn.mock.callCount(), 0);
 });
 
-test("a batch that a proxy refuses is halved, and failures are logged", async (context) => {
-  const warn = context.mock.method(console, "warn", () => undefined);
+test("a batch that a proxy refuses is halved, and a failure is thrown with all results", async () => {
   const { client, requests } = limitedTo(1000);
-  const results = await client.sendBatch([..."abcde"].map((key) => item(key, "x".repeat(key === "c" ? 2000 : 400))));
+  const { results, message } = await failureOf(client.sendBatch([..."abcde"].map((key) => item(key, "x".repeat(key === "c" ? 2000 : 400)))));
   assert.deepEqual(outcomes(results), ["a", "b", 413, "d", "e"]);
   assert.deepEqual(requests, [413, 413, ["a", "b"], 413, ["d", "e"]]);
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /1 of 5 notifications in a batch failed; the first: status 413/);
+  assert.match(message, /1 of 5 notifications in a batch failed; the first: status 413/);
 });
 
 test("the server accepts an item that is too large for a batch, under the item's key", async () => {
@@ -61,6 +58,6 @@ test("the server accepts an item that is too large for a batch, under the item's
     send_at: new Date(Date.now() + 3_600_000).toISOString(),
     content: { subject: "Invoice", text: "Attached", attachments: [attachment("a.pdf", "application/pdf", new Uint8Array(bytes))] },
   });
-  const results = await belfry.sendBatch([invoice("small", 10), invoice("large", 6 * MIB), invoice("large", 10)]);
+  const { results } = await failureOf(belfry.sendBatch([invoice("small", 10), invoice("large", 6 * MIB), invoice("large", 10)]));
   assert.deepEqual(results.map((result) => (result instanceof Refused ? result.code : "id" in result)), [true, true, "key_reused"]);
 });

@@ -6,6 +6,8 @@ import { inspect } from "node:util";
 
 import { Belfry, BelfryError, type Intent, NoAnswer, NotFollowed, type Options, Refused, unwrap } from "belfry-client";
 
+import { failureOf } from "./server.js";
+
 const [url, apiKey, other, otherKey] = ["URL", "API_KEY", "OTHER_URL", "OTHER_API_KEY"].map(
   (name) => process.env[`BELFRY_TEST_${name}`] ?? assert.fail("run by `cargo test --test it clients::typescript`"),
 ) as [string, string, string, string];
@@ -73,11 +75,11 @@ test("it follows to the other region, with that region's key", async () => {
   assert.equal((await belfry.at(accepted.home).read(accepted.id)).recipient, "us-1");
   await assert.rejects(belfry.read(accepted.id), { code: "not_found" });
 
-  const results = await belfry.sendBatch([
+  const { results } = await failureOf(belfry.sendBatch([
     { key: "abroad", ...mail("us@example.com", "us-1") },
     { key: "here", ...mail("eu@example.com", "eu-1") },
     { key: "bad", ...mail("no address", "us-2") },
-  ]);
+  ]));
   const told = results.map((one) => (one instanceof BelfryError ? (one as Refused).code : [one.home, one.replayed]));
   assert.deepEqual(told, [[other, true], [url, false], "invalid"]);
 });

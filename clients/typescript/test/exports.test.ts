@@ -24,7 +24,7 @@ test("each basic method calls its route and returns its type", async () => {
   const item: BatchItem = { key: "k", ...intent };
 
   const accepted: Accepted = await belfry.send("k", intent, call);
-  const results: (Accepted | BelfryError)[] = await belfry.sendBatch([item], call);
+  const results: Accepted[] = await belfry.sendBatch([item], call);
   const notification: Notification = await belfry.read("ntf_1", call);
   const cancellation: components["schemas"]["Cancellation"] = await belfry.cancel("ntf_1", "why", call);
   const path: keyof paths = "/v1/notifications/{id}";

@@ -5,17 +5,17 @@ import { test } from "node:test";
 
 import { Belfry, BelfryError, unwrap } from "belfry-client";
 
-import { belfry, collect, url } from "./server.js";
+import { belfry, collect, failureOf, url } from "./server.js";
 
 test("a brand applies to a notification, a batch item and a code, and is checked for a trigger", async () => {
   unwrap(await belfry.api.PUT("/v1/brands/{id}", { params: { path: { id: "acme" } }, body: { name: "Acme Rockets" } }));
   const to = { email: "brand@example.com" };
   const welcome = { class: "transactional", to, template: "welcome", brand: "acme" };
   await belfry.send("branded", welcome);
-  const [item, unknown] = await belfry.sendBatch([
+  const { results: [item, unknown] } = await failureOf(belfry.sendBatch([
     { ...welcome, key: "branded-item" },
     { ...welcome, key: "unknown-brand", brand: "missing" },
-  ]);
+  ]));
   assert.ok(!(item instanceof BelfryError));
   assert.match(String(unknown), /422.*\/brand/);
   await belfry.sendCode("branded-code", { recipient: "bea", purpose: "login", to, brand: "acme" });

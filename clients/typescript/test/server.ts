@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-import { Belfry } from "belfry-client";
+import { BatchFailed, Belfry } from "belfry-client";
 
 const setting = (name: string) =>
   process.env[`BELFRY_TEST_STANDALONE_${name}`] ?? assert.fail("run by `cargo test --test it clients::`");
@@ -14,4 +14,11 @@ export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   const all = [];
   for await (const item of items) all.push(item);
   return all;
+}
+
+export async function failureOf(batch: Promise<unknown>): Promise<BatchFailed> {
+  const error = await batch.catch((thrown: unknown) => thrown);
+  assert.ok(error instanceof BatchFailed);
+  await assert.rejects(batch);
+  return error;
 }

@@ -146,7 +146,7 @@ fn a_batch_retries_only_the_items_that_the_store_could_not_accept() {
         assert_eq!(retry.json()["items"].as_array().unwrap().len(), 1);
         retry.respond(200, &json!({"data": [accepted_item("a")]}));
     });
-    assert_eq!(results.unwrap().into_iter().map(|result| result.unwrap().id).collect::<Vec<_>>(), ["a", "b"]);
+    assert_eq!(results.unwrap().into_iter().map(|accepted| accepted.id).collect::<Vec<_>>(), ["a", "b"]);
 }
 
 /// Sends an email of each size, with its index as its key, to a server that refuses bodies over `max_bytes`. Returns the
@@ -179,7 +179,10 @@ fn send_sizes(sizes: &[usize], max_bytes: usize) -> (Vec<String>, Vec<Result<Str
     let summarize = |result: Result<belfry_client::Accepted, Error>| {
         result.map(|accepted| accepted.id).map_err(|error| error.problem().unwrap().status)
     };
-    let results = runtime.block_on(client.send_batch(&items)).unwrap().into_iter().map(summarize).collect();
+    let results = match runtime.block_on(client.send_batch(&items)) {
+        Err(Error::BatchFailed(results)) => results.into_iter().map(summarize).collect(),
+        accepted => accepted.unwrap().into_iter().map(|accepted| Ok(accepted.id)).collect(),
+    };
     (requests.try_iter().collect(), results)
 }
 

@@ -39,9 +39,12 @@ fn each_item_of_a_batch_goes_to_its_own_home_region() {
     ];
     let send_batch_with = |us_key: &str| -> Vec<String> {
         let client = eu.client_builder().home(&us.url, us_key).build().unwrap();
-        let results = eu.server.runtime.block_on(client.send_batch(&items)).unwrap().into_iter();
+        let error = eu.server.runtime.block_on(client.send_batch(&items)).unwrap_err();
+        assert!(error.to_string().contains(" of 3 notifications in a batch failed; the first: "), "{error}");
+        let Error::BatchFailed(results) = error else { panic!("{error}") };
         let error_code = |error: Error| error.code().unwrap().to_owned();
         results
+            .into_iter()
             .map(|result| result.map_or_else(error_code, |accepted| format!("{} {}", accepted.home, accepted.replayed)))
             .collect()
     };

@@ -9,5 +9,3 @@ export declare function splitBatch<T extends {
 }>(entries: readonly T[]): BatchPart<T>[];
 /** Splits a part that was refused as too large, as by a proxy whose limit is lower than the server's. */
 export declare function halve<T>({ entries }: BatchPart<T>): BatchPart<T>[];
-/** Errors are returned and not thrown, so a caller that ignores the results would otherwise never learn of them. */
-export declare function warnOfFailures(results: readonly unknown[]): void;

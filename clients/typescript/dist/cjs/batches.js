@@ -1,10 +1,8 @@
 "use strict";
-// Fits the items of `sendBatch` into requests that the server accepts, and logs the items that failed.
+// Fits the items of `sendBatch` into requests that the server accepts.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.splitBatch = splitBatch;
 exports.halve = halve;
-exports.warnOfFailures = warnOfFailures;
-const errors_js_1 = require("./errors.js");
 const MAX_ITEMS = 1000;
 /** The server's limit for a batch, less the JSON around its items. */
 const MAX_ITEM_BYTES = 8 * 1024 * 1024 - '{"items":[]}'.length;
@@ -31,11 +29,4 @@ function splitBatch(entries) {
 function halve({ entries }) {
     const middle = Math.ceil(entries.length / 2);
     return [{ entries: entries.slice(0, middle) }, { entries: entries.slice(middle) }];
-}
-/** Errors are returned and not thrown, so a caller that ignores the results would otherwise never learn of them. */
-function warnOfFailures(results) {
-    const errors = results.filter((result) => result instanceof errors_js_1.BelfryError);
-    if (!errors[0])
-        return;
-    console.warn(`Belfry: ${errors.length} of ${results.length} notifications in a batch failed; the first: ${errors[0].message}`);
 }

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.NotFollowed = exports.NoAnswer = exports.Refused = exports.BelfryError = void 0;
+exports.BatchFailed = exports.NotFollowed = exports.NoAnswer = exports.Refused = exports.BelfryError = void 0;
 /** After any of these it is safe to send the same under the same key again. None holds a key, an address or a body. */
 class BelfryError extends Error {
 }
@@ -49,6 +49,18 @@ class NotFollowed extends BelfryError {
     }
 }
 exports.NotFollowed = NotFollowed;
+/** Some items of a batch failed. The others were accepted, and it is safe to send all of them again. */
+class BatchFailed extends BelfryError {
+    results;
+    name = "BatchFailed";
+    /** `results`: one for each item, in their order. */
+    constructor(results) {
+        const errors = results.filter((result) => result instanceof BelfryError);
+        super(`${errors.length} of ${results.length} notifications in a batch failed; the first: ${errors[0]?.message}`);
+        this.results = results;
+    }
+}
+exports.BatchFailed = BatchFailed;
 /** Seconds, or a date as proxies may write it. */
 function retryAfter(text) {
     if (text === null)

@@ -1,10 +1,9 @@
 import { type Client } from "openapi-fetch";
 import { type ActionOptions, type CallOptions } from "./calls.js";
-import { BelfryError } from "./errors.js";
 import type { components, paths } from "../../generated/schema.js";
 import { CatalogMethods } from "./catalog.js";
 import { type Options } from "./transport.js";
-export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
+export { BatchFailed, BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
 export type { components, paths } from "../../generated/schema.js";
 export type { Options, Retry } from "./transport.js";
 export { type ActionOptions, type CallOptions, paginate, unwrap } from "./calls.js";
@@ -55,10 +54,10 @@ export declare class Belfry extends CatalogMethods {
     send(key: string, intent: Intent, { signal }?: CallOptions): Promise<Accepted>;
     /**
      * Sends the items in as many requests as their number and size need, and returns their results in the same order.
-     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a request
-     * fails as a whole, each of its items has that error. Errors are returned and logged, not thrown.
+     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If any item
+     * failed, it throws `BatchFailed` once all have been tried. If a request fails as a whole, each of its items has that error.
      */
-    sendBatch(items: BatchItem[], { signal }?: CallOptions): Promise<(Accepted | BelfryError)[]>;
+    sendBatch(items: BatchItem[], { signal }?: CallOptions): Promise<Accepted[]>;
     /** `not_found` also where it is another region's: see `at`. */
     read(id: string, { signal }?: CallOptions): Promise<Notification>;
     cancel(id: string, why: string, options?: ActionOptions): Promise<Schemas["Cancellation"]>;

@@ -4,7 +4,7 @@ var __importDefault = (this && this.__importDefault) || function (mod) {
     return (mod && mod.__esModule) ? mod : { "default": mod };
 };
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Mailbox = exports.Belfry = exports.WebhookVerifier = exports.InvalidWebhook = exports.attachment = exports.unwrap = exports.paginate = exports.Refused = exports.NotFollowed = exports.NoAnswer = exports.BelfryError = void 0;
+exports.Mailbox = exports.Belfry = exports.WebhookVerifier = exports.InvalidWebhook = exports.attachment = exports.unwrap = exports.paginate = exports.Refused = exports.NotFollowed = exports.NoAnswer = exports.BelfryError = exports.BatchFailed = void 0;
 const openapi_fetch_1 = __importDefault(require("openapi-fetch"));
 const batches_js_1 = require("./batches.js");
 const calls_js_1 = require("./calls.js");
@@ -12,6 +12,7 @@ const errors_js_1 = require("./errors.js");
 const catalog_js_1 = require("./catalog.js");
 const transport_js_1 = require("./transport.js");
 var errors_js_2 = require("./errors.js");
+Object.defineProperty(exports, "BatchFailed", { enumerable: true, get: function () { return errors_js_2.BatchFailed; } });
 Object.defineProperty(exports, "BelfryError", { enumerable: true, get: function () { return errors_js_2.BelfryError; } });
 Object.defineProperty(exports, "NoAnswer", { enumerable: true, get: function () { return errors_js_2.NoAnswer; } });
 Object.defineProperty(exports, "NotFollowed", { enumerable: true, get: function () { return errors_js_2.NotFollowed; } });
@@ -54,8 +55,8 @@ class Belfry extends catalog_js_1.CatalogMethods {
     }
     /**
      * Sends the items in as many requests as their number and size need, and returns their results in the same order.
-     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a request
-     * fails as a whole, each of its items has that error. Errors are returned and logged, not thrown.
+     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If any item
+     * failed, it throws `BatchFailed` once all have been tried. If a request fails as a whole, each of its items has that error.
      */
     async sendBatch(items, { signal } = {}) {
         items.forEach((item) => (0, calls_js_1.checked)(item.key));
@@ -85,8 +86,9 @@ class Belfry extends catalog_js_1.CatalogMethods {
             await (0, transport_js_1.pause)(longest, signal);
             round = next;
         }
-        (0, batches_js_1.warnOfFailures)(results);
-        return results;
+        if (results.every((result) => !(result instanceof errors_js_1.BelfryError)))
+            return results;
+        throw new errors_js_1.BatchFailed(results);
     }
     /** Sends each region's items, and yields the items of each request with its outcome. */
     async *#sendRound(round, signal) {
