@@ -96,10 +96,8 @@ impl OldStores {
         let mut deleted = Vec::new();
         for entry in fs::read_dir(database.with_file_name(""))? {
             let path = entry?.path();
-            let is_copy = path
-                .to_string_lossy()
-                .strip_prefix(&*database.to_string_lossy())
-                .is_some_and(|suffix| suffix.starts_with(".before-upgrade") || suffix.starts_with(".replaced-"));
+            let name = path.to_string_lossy();
+            let is_copy = name.strip_prefix(&*database.to_string_lossy()).is_some_and(is_copy_suffix) && path.is_file();
             if is_copy && (cutoff.is_none() || Some(path.metadata()?.modified()?) < cutoff.map(system_time)) {
                 fs::remove_file(&path)?;
                 open_folder(&path)?.sync_all()?;
@@ -108,6 +106,13 @@ impl OldStores {
         }
         Ok(deleted)
     }
+}
+
+/// Matches only the names that Belfry gives, because an operator's own backup may have a similar one.
+fn is_copy_suffix(suffix: &str) -> bool {
+    let suffix = ["-wal", "-shm", "-journal"].iter().find_map(|end| suffix.strip_suffix(end)).unwrap_or(suffix);
+    [".before-upgrade", ".before-upgrade-partial"].contains(&suffix)
+        || suffix.strip_prefix(".replaced-").is_some_and(|time| time.parse::<u64>().is_ok())
 }
 
 fn system_time(time: UnixMs) -> SystemTime {

@@ -168,10 +168,12 @@ fn the_database_that_a_restore_replaced_is_deleted_a_week_later_or_by_an_erasure
     // The week counts from the restore, and not from the last write.
     fs::File::open(installation.store_file()).unwrap().set_modified(UNIX_EPOCH).unwrap();
     installation.run("store restore backup.db", &[0]);
+    let own_backup = installation.path(&format!("{BACKUP}.gz"));
+    fs::write(&own_backup, "the operator's").unwrap();
     let api = installation.start(TODAY);
     assert!(!replaced_files().is_empty());
     erase(&api, &json!({"recipient": "ann"}));
-    assert_eq!(replaced_files().len(), 0);
+    assert!(replaced_files().is_empty() && own_backup.exists());
     installation.stop();
 
     installation.run("store restore backup.db", &[0]);
