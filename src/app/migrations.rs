@@ -94,7 +94,11 @@ impl Migrator {
 
     async fn list_owners(&self) -> Result<Vec<Owner>, StoreError> {
         let key_owners = self.stores.api_keys.list_owners().await?;
-        let owners = (self.services.platform.policy)().owners(key_owners);
-        Ok(owners.into_iter().map(|(tenant, environment)| Owner { tenant, environment }).collect())
+        let platform = &self.services.platform;
+        let mut owners = Vec::new();
+        for (tenant, environment) in (platform.policy)().owners(key_owners) {
+            owners.push(Owner { tenant, environment }.current(&platform.vault).await?);
+        }
+        Ok(owners)
     }
 }
