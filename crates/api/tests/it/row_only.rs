@@ -133,9 +133,11 @@ async fn a_put_of_one_row_lifts_no_opt_out_of_another() {
     tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
     tracker.ok(PATCH, row(json!({"email": false}))).await;
     tracker.ok("PUT /v1/categories/later", json!({"class": "marketing"})).await;
-    let saved = tracker.ok("PUT /v1/preferences/ann", row(json!({"sms": false}))).await.json();
-    assert_eq!(emails(&saved), [false, true]);
-    assert_eq!(effective(&saved, "later")["channels"]["email"], false);
+    for settings in [json!({"sms": false}), json!({"sms": false, "unaffected": ["comments", "later", "mentions"]})] {
+        let saved = tracker.ok("PUT /v1/preferences/ann", row(settings)).await.json();
+        assert_eq!(emails(&saved), [false, true]);
+        assert_eq!(effective(&saved, "later")["channels"]["email"], false);
+    }
 }
 
 #[tokio::test]

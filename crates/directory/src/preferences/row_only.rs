@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
 use belfry_domain::preferences::{ChannelToggles, Settings};
 use belfry_request::fields::Problems;
@@ -75,9 +76,13 @@ impl RowReplacement {
         }
         let row = settings.row_only.entry(name.to_owned()).or_default();
         row.switches.merge(&switches);
-        // The default would lift the opt-out of the categories that have inherited it.
+        // The list is shared by the row's channels, so a longer one would lift an opt-out that the request leaves out.
+        let is_left_out = |(channel, is_on): (&ChannelKind, &bool)| !is_on && !switches.channels.contains_key(channel);
         row.unaffected = match opt_outs.row_only.get(name) {
             Some(stored) if !self.has_unaffected => stored.unaffected.clone(),
+            Some(stored) if stored.switches.channels.iter().any(is_left_out) => {
+                stored.unaffected.as_ref().zip(self.unaffected.as_ref()).map(|(stored, new)| stored & new)
+            }
             _ => self.unaffected.clone(),
         };
     }
