@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use belfry_core::last_loss::LastLoss;
 use belfry_core::ports::broadcasts::{BroadcastStore as _, ChunkId, MAX_BROADCASTS};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -48,6 +49,17 @@ async fn a_cancellation_pauses_broadcasts_that_would_create_more_matching_notifi
     }
     assert_eq!(get_broadcast(&app, &mistaken_path).await["why"], "cancelled");
     assert_eq!(get_broadcast(&app, &other_path).await["state"], "running");
+}
+
+#[tokio::test]
+async fn a_broadcast_that_was_ready_before_a_loss_waits_for_a_resume() {
+    let app = TestApp::new().await;
+    let path = create_broadcast(&app, "k", &broadcast_request()).await;
+    upload(&app, &path, CSV, &audience_csv(2)).await;
+    let platform = &app.services.platform;
+    platform.loss_gate.set_last_loss(Some(LastLoss::of_restore(platform.clock.now())));
+    assert_eq!(broadcast_action(&app, &path, "start").await.json()["why"], "restored");
+    assert_eq!(broadcast_action(&app, &path, "resume").await.json()["state"], "running");
 }
 
 #[tokio::test]

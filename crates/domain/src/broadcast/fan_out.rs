@@ -72,10 +72,10 @@ impl Broadcast {
         matches!(self.state, BroadcastState::Aborted(_) | BroadcastState::Paused(HaltReason::Cancelled))
     }
 
-    /// Whether it may have sent rows between the backup and the restore. A ready one may have been started meanwhile.
+    /// Whether it may have sent rows that the store has forgotten since. A ready one may have been started meanwhile.
     #[must_use]
-    pub fn may_have_run_before(&self, restored_at: Option<UnixMs>) -> bool {
-        matches!(self.state, BroadcastState::Ready | BroadcastState::Running) && Some(self.touched_at) <= restored_at
+    pub fn may_have_forgotten_run(&self, is_before_loss: impl Fn(UnixMs) -> bool) -> bool {
+        matches!(self.state, BroadcastState::Ready | BroadcastState::Running) && is_before_loss(self.touched_at)
     }
 
     /// Pauses after the store was restored from a backup: the true progress is unknown, so an operator must decide.

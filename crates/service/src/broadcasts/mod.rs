@@ -264,6 +264,11 @@ impl BroadcastService {
         command: BroadcastCommand,
     ) -> Result<Option<Result<Broadcast, BroadcastError>>, StoreError> {
         let apply = |broadcast: &Broadcast, now| {
+            // No worker may have paused it yet.
+            let is_before_loss = |at| self.platform.loss_gate.last_loss().is_some_and(|loss| loss.affects(at, now));
+            if command == BroadcastCommand::Start && broadcast.may_have_forgotten_run(is_before_loss) {
+                return Ok(broadcast.pause_for_restore());
+            }
             let mut updated = command.apply_to(broadcast, now)?;
             if updated.state == BroadcastState::Running && broadcast.state != BroadcastState::Running {
                 if broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now) {

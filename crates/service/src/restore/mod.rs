@@ -119,7 +119,8 @@ impl RestoreHoldService {
     /// Includes those that no worker has paused yet.
     async fn paused_broadcasts(&self, hold: Option<UnixMs>) -> Result<Vec<Broadcast>, StoreError> {
         let is_paused = |broadcast: &Broadcast| {
-            broadcast.may_have_run_before(hold) || broadcast.state == BroadcastState::Paused(HaltReason::Restored)
+            broadcast.may_have_forgotten_run(|at| Some(at) <= hold)
+                || broadcast.state == BroadcastState::Paused(HaltReason::Restored)
         };
         let mut paused = Vec::new();
         let mut cursor = None;

@@ -30,7 +30,7 @@ use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
-use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
+use belfry_domain::broadcast::{Broadcast, HaltReason};
 use belfry_domain::{BroadcastId, UnixMs};
 use run::{FanOut, FanOutStep};
 
@@ -194,8 +194,8 @@ impl FanOutLoop<'_> {
             return self.halt(&broadcast, &aborted_broadcast).await;
         }
         let last_loss = self.deps.rows.platform.loss_gate.last_loss();
-        let has_gone_back = last_loss.is_some_and(|loss| loss.affects(broadcast.touched_at, now));
-        if broadcast.may_have_run_before(restored_at) || (broadcast.state == BroadcastState::Running && has_gone_back) {
+        let is_before_loss = |at| Some(at) <= restored_at || last_loss.is_some_and(|loss| loss.affects(at, now));
+        if broadcast.may_have_forgotten_run(is_before_loss) {
             return self.halt(&broadcast, &broadcast.pause_for_restore()).await;
         }
         if !broadcast.is_due(now) {
