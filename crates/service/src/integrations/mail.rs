@@ -1,5 +1,6 @@
 //! Parses an email received over SMTP. It is taken apart and rebuilt, with one copy for each envelope recipient.
 
+mod ascii_labels;
 mod body;
 mod content;
 mod inline_images;
@@ -35,6 +36,8 @@ pub fn parse_email(
 ) -> Result<IntegrationMessage, &'static str> {
     let message = mime::parse(raw)
         .ok_or("the message has no header, or has more than 1,000 parts, 64 levels or 1 MiB of headers")?;
+    let relabelled = ascii_labels::relabel_headers(&message);
+    let message = relabelled.as_deref().and_then(mime::parse).unwrap_or(message);
     let header = |name: &str| {
         let mut matching_headers =
             raw_headers(&message).filter(|(header_name, _)| header_name.eq_ignore_ascii_case(name));
@@ -66,7 +69,8 @@ pub fn parse_email(
         let mut visible_addresses = [message.to(), message.cc(), message.bcc()].into_iter().flat_map(header_addresses);
         let name = visible_addresses
             .find(|entry| entry.address().is_some_and(|address| address.eq_ignore_ascii_case(email)))
-            .and_then(|entry| entry.name());
+            .and_then(|entry| entry.name())
+            .filter(|name| mime::is_decoded(name));
         Addressee {
             destination: Destination::Email(email.clone()),
             name: name.map(str::to_owned),

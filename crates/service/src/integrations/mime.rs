@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 /// Maximum number of parts, including the message itself and those of attached messages.
 const MAX_PARTS: usize = 1_001;
 pub(super) const DEFAULT_CONTENT_TYPE: &str = "application/octet-stream";
+/// Starts the ISO 2022 escape sequences that switch to a multi-byte character set. Such text is also valid UTF-8.
+pub(super) const MULTI_BYTE_ESCAPE: &str = "\u{1b}$";
 
 /// Parses a MIME message. Returns `None` if it has no header, or too many parts, levels or headers.
 pub(super) fn parse(raw: &[u8]) -> Option<Message<'_>> {
@@ -18,6 +20,11 @@ pub(super) fn parse(raw: &[u8]) -> Option<Message<'_>> {
     let is_cut =
         message.parts().any(|part| part.flags().intersects(PartFlags::LIMIT_REACHED | PartFlags::HEADER_LIMIT));
     (!is_cut).then_some(message)
+}
+
+/// Whether the parser could decode the text of a header.
+pub(super) fn is_decoded(text: &str) -> bool {
+    !text.contains(char::REPLACEMENT_CHARACTER) && !text.contains(MULTI_BYTE_ESCAPE)
 }
 
 /// Whether a part lacks its closing boundary or has invalid base64, either of which may mean that content is missing.
@@ -65,7 +72,7 @@ pub(super) fn base_name(path: &str) -> Option<&str> {
 /// Formats an address with its display name if the result is valid, else without, so that no email is rejected because
 /// of a name. A name that could not be decoded is left out too.
 pub(super) fn format_mailbox(name: Option<&str>, email: &str) -> String {
-    let with_name = name.filter(|name| !name.contains(char::REPLACEMENT_CHARACTER)).map(|name| {
+    let with_name = name.filter(|name| is_decoded(name)).map(|name| {
         let name = super::to_single_line(name).replace(['"', '\\', '<', '>'], "");
         let unquoted = format!("{name} <{email}>");
         if mail::is_address_list(&unquoted) { format!("\"{name}\" <{email}>") } else { unquoted }

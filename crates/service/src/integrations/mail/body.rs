@@ -2,12 +2,9 @@
 
 use mail_parser::{Charset, Message, MessagePart, PartKind, html_to_text, text_to_html};
 
+use super::ascii_labels::ASCII_LABELS;
+use crate::integrations::mime::MULTI_BYTE_ESCAPE;
 use crate::integrations::strip_control_chars;
-
-/// Charset labels that programs in the C locale declare for any text. The parser reads them as Windows-1252.
-const ASCII_LABELS: [&str; 4] = ["us-ascii", "us_ascii", "ascii", "ansi_x3.4-1968"];
-/// Starts the ISO 2022 escape sequences that switch to a multi-byte character set. Such text is also valid UTF-8.
-const MULTI_BYTE_ESCAPE: &str = "\u{1b}$";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum BodyFormat {
@@ -66,11 +63,6 @@ pub(super) fn decode_text(part: &MessagePart<'_>) -> Option<String> {
     let bytes = part.is_text().then(|| part.decoded())?;
     let (text, is_malformed) = charset.unwrap_or(Charset::Utf8).decode_checked(&bytes);
     (label == "utf-8" || !is_malformed && !text.contains(MULTI_BYTE_ESCAPE)).then(|| text.into_owned())
-}
-
-/// Whether the parser could decode the text of a header.
-pub(super) fn is_decoded(text: &str) -> bool {
-    !text.contains(char::REPLACEMENT_CHARACTER) && !text.contains(MULTI_BYTE_ESCAPE)
 }
 
 /// Converts line endings to LF and removes the control characters that a request may not contain.

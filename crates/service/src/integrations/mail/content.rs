@@ -27,7 +27,7 @@ pub(super) struct EmailContent {
 /// Why the email is rejected.
 pub(super) fn extract(message: &Message<'_>) -> Result<EmailContent, &'static str> {
     check_parts_can_be_rebuilt(message)?;
-    let subject = Some(message.subject().unwrap_or_default()).filter(|subject| body::is_decoded(subject));
+    let subject = Some(message.subject().unwrap_or_default()).filter(|subject| mime::is_decoded(subject));
     let (subject, body) = subject.map(to_single_line).zip(Body::decode(message)).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
 
     let parts = body::non_body_parts(message);

@@ -27,6 +27,8 @@ const CHARSET_CASES: &[(&str, &[u8], &str)] = &[
     ("cp850", b"Gr\x81\xe1e", "Grüße"),
     ("utf-16", b"\xff\xfeG\x00r\x00\xfc\x00\xdf\x00e\x00", "Grüße"),
     ("windows-1250", b"Dvo\xf8\xe1k", "Dvořák"),
+    ("us-ascii", b"Gr\xc3\xbc\xc3\x9fe", "Grüße"),
+    ("ANSI_X3.4-1968", b"Gr\xc3\xbc\xc3\x9fe", "Grüße"),
     ("unknown-8bit", b"Gr\xc3\xbc\xc3\x9fe", "Grüße"),
 ];
 const INVITATION_PARTS: [(&str, &str); 4] = [
@@ -125,13 +127,10 @@ fn text_that_cannot_be_decoded_is_never_sent() {
         let result = try_parse(email, &SmtpRules::default());
         assert!(result.is_err_and(|reason| reason.contains("character set")), "{}", email.escape_ascii());
     }
-    assert_eq!(parse(b"From: Dvo\xf8\xe1k <a@example.com>\r\n\r\nt").content["from"], "a@example.com");
-}
-
-#[test]
-fn utf8_that_is_labelled_ascii_is_read() {
-    for label in ["us-ascii", "ANSI_X3.4-1968"] {
-        assert_eq!(parse(format!("Content-Type: text/plain; charset={label}\r\n\r\nGrüße")).content["text"], "Grüße");
+    for name in [&b"Dvo\xf8\xe1k"[..], b"=?iso-2022-jp-2?Q?=1B$B$*=1B=28B?="] {
+        let message =
+            parse([b"From: ", name, b" <a@example.com>\r\nTo: ", name, b" <ann@example.com>\r\n\r\nt"].concat());
+        assert_eq!((&message.content["from"], &message.to[0].name), (&"a@example.com".into(), &None));
     }
 }
 
