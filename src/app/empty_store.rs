@@ -66,7 +66,7 @@ impl Stores {
     }
 
     /// Whether no node has completed a start. Each stores its templates before it first uses the history database.
-    pub(super) async fn is_empty(&self) -> Result<bool, StoreError> {
+    pub(crate) async fn is_empty(&self) -> Result<bool, StoreError> {
         self.has_none(Collection::Snapshots).await
     }
 

@@ -219,8 +219,8 @@ async fn start_node(
     }
     restore_hold::init_last_loss(&stores, &vault, options.after_restore).await?;
     let watched_stores = stores.keep_facts(&config, vault.clone());
-    let catalog = load_templates(&config)?;
     let markers = stores.retry_while_unavailable(startup_monitor.as_ref(), || stores.init_format(&vault)).await?;
+    let catalog = load_templates(&config)?;
     let may_predate_0_4 = StoreFormat::V0_4.may_have_older_data(&markers);
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
     let inboxes = stores.inboxes(vault.clone(), recorder.clone(), may_predate_0_4);

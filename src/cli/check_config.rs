@@ -82,6 +82,9 @@ fn setting_json(setting: &EffectiveSetting) -> serde_json::Value {
 }
 
 fn errors_json(errors: &ConfigErrors) -> serde_json::Value {
-    let problem_json = |ConfigProblem { key, origin, message, .. }: &ConfigProblem| json!({ "key": key, "problem": message, "from": origin.to_string() });
+    let problem_json = |ConfigProblem { key, origin, message, .. }: &ConfigProblem| {
+        let from = origin.to_string();
+        json!({ "key": key, "problem": message, "from": from })
+    };
     json!({ "ok": false, "problems": errors.problems.iter().map(problem_json).collect::<Vec<_>>() })
 }

@@ -36,7 +36,7 @@ pub struct Destination {
     /// The hash of the URL that it had before the first rotation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_hash: Option<String>,
-    /// When it got its address. A rotation does not count. Needs store format 0.8.
+    /// When it got its address. A rotation does not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub added_at: Option<UnixMs>,
 }

@@ -9,6 +9,8 @@ use tokio_postgres::error::SqlState;
 /// schema. Other classes may quote a stored value.
 const SAFE_SQLSTATE_CLASSES: [&str; 11] = ["08", "0A", "25", "28", "3D", "3F", "40", "42", "53", "55", "57"];
 
+pub const OLDER_SCHEMA_MESSAGE: &str = "Postgres has an older history schema, which `belfry serve` upgrades";
+
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 pub(crate) enum Error {
@@ -21,8 +23,8 @@ pub(crate) enum Error {
     Decode(StoreError),
     /// The database has this schema version, which is too new for this build.
     NewerSchema(i32),
-    /// The database has this schema version, which only a node upgrades.
-    OlderSchema(i32),
+    /// Only a node upgrades the schema.
+    OlderSchema,
     /// The database is no longer the one that the store was bound to.
     IdentityChanged,
     ReadOnly,
@@ -62,10 +64,7 @@ impl From<Error> for StoreError {
             Error::IdentityChanged => {
                 Self::Unavailable("Postgres: the database was replaced, or another installation took it over".into())
             }
-            Error::OlderSchema(version) => Self::Unavailable(
-                format!("Postgres: the history schema has the older version {version}, which `belfry serve` upgrades")
-                    .into(),
-            ),
+            Error::OlderSchema => Self::Unavailable(OLDER_SCHEMA_MESSAGE.into()),
             Error::NewerSchema(version) => Self::Unavailable(
                 format!("Postgres: the history schema has version {version}, which needs a newer version of Belfry")
                     .into(),
@@ -80,7 +79,9 @@ fn describe_driver_error(error: &tokio_postgres::Error) -> String {
         return error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"));
     };
     let code = db_error.code().code();
-    if SAFE_SQLSTATE_CLASSES.iter().any(|class| code.starts_with(class)) {
+    if *db_error.code() == SqlState::INSUFFICIENT_PRIVILEGE && db_error.message().contains("schema") {
+        format!("{}; make the user the database's owner, or GRANT CREATE ON SCHEMA to it", db_error.message())
+    } else if SAFE_SQLSTATE_CLASSES.iter().any(|class| code.starts_with(class)) {
         format!("{} (SQLSTATE {code})", db_error.message())
     } else {
         format!("a statement failed with SQLSTATE {code}; see the server's log")

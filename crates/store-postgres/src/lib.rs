@@ -30,6 +30,7 @@ mod update;
 mod upsert;
 mod write_probe;
 
+pub use error::OLDER_SCHEMA_MESSAGE;
 pub use options::{InvalidOption, PostgresOptions};
 pub use privileges::Grant;
 pub use records::PostgresRecords;

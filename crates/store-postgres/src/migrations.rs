@@ -56,7 +56,7 @@ pub(crate) async fn migrate(pool: &Pool, may_upgrade: bool) -> Result<()> {
     for migration in MIGRATIONS {
         if migration.version > applied_version {
             if applied_version > 0 && !may_upgrade {
-                return Err(Error::OlderSchema(applied_version));
+                return Err(Error::OlderSchema);
             }
             transaction.execute_script(migration.statements).await?;
             let insert = "INSERT INTO belfry_migrations (version, is_breaking) VALUES ($1, $2)";

@@ -8,7 +8,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{HistoryIdentity, HistoryStore as _};
 use belfry_history::mirror::{LossReport, MirrorStatus};
 use belfry_request::instant::rfc3339;
-use belfry_store_postgres::{Grant, PostgresHistory};
+use belfry_store_postgres::{Grant, OLDER_SCHEMA_MESSAGE, PostgresHistory};
 
 use super::{CheckResult, CheckVerdict, server};
 use crate::app::Stores;
@@ -33,6 +33,11 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
     };
     let redis_checks = if pairing_result == Ok(None) { check_redis_losses(store).await } else { Vec::new() };
     let mirror_check = if pairing_result == Ok(None) { check_mirror(config, store).await } else { None };
+    let is_new_redis = config.store.kind == StoreKind::Redis
+        && match store {
+            Ok(stores) => stores.is_empty().await == Ok(true),
+            Err(error) => matches!(error, OpenStoreError::NotInitialized(_)),
+        };
     let (verdict, message) = match pairing_result {
         Ok(Some(caveat)) => (CheckVerdict::Note, format!("Postgres is reachable, but {caveat}")),
         Ok(None) if config.history.move_records => {
@@ -42,7 +47,8 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
             CheckVerdict::Note,
             "Postgres is reachable, but history.move_records is false, so this node moves no records to it".into(),
         ),
-        Err(problem) if problem == NEW_STORE_MESSAGE => {
+        Err(problem) if problem.contains(OLDER_SCHEMA_MESSAGE) => (CheckVerdict::Note, OLDER_SCHEMA_MESSAGE.into()),
+        Err(problem) if problem == NEW_STORE_MESSAGE || is_new_redis => {
             (CheckVerdict::Finding, format!("{problem}\nNodes are not ready and send nothing"))
         }
         Err(problem) => (

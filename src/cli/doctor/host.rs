@@ -7,7 +7,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::system::SystemClock;
 
 use super::{CheckResult, CheckVerdict};
-use crate::config::Config;
+use crate::config::{Config, StoreKind};
 
 /// Free bytes below which the store may soon be unable to accept notifications.
 const MIN_FREE_BYTES: u64 = 1 << 30;
@@ -48,7 +48,8 @@ pub(super) fn check_folder(config: &Config) -> CheckResult {
         Ok(metadata) => metadata.permissions().mode() & 0o777,
         Err(error) => return CheckResult::new("folder", CheckVerdict::Finding, format!("{path}: {error}")),
     };
-    if mode & 0o077 != 0 {
+    let has_messages = config.store.kind == StoreKind::Sqlite;
+    if has_messages && mode & 0o077 != 0 {
         let message =
             format!("{path} has mode {mode:04o}: other users can read messages and keys; run chmod 700 {path}");
         return CheckResult::new("folder", CheckVerdict::Finding, message);
@@ -56,7 +57,8 @@ pub(super) fn check_folder(config: &Config) -> CheckResult {
     if rustix::fs::access(&folder, rustix::fs::Access::WRITE_OK).is_err() {
         return CheckResult::new("folder", CheckVerdict::Finding, format!("{path} is not writable by this user"));
     }
-    CheckResult::new("folder", CheckVerdict::Good, format!("{path} is accessible only to its owner"))
+    let access = if has_messages { "accessible only to its owner" } else { "writable" };
+    CheckResult::new("folder", CheckVerdict::Good, format!("{path} is {access}"))
 }
 
 /// Tests whether `folder` can be created by creating a temporary directory. Permissions alone are not conclusive, for

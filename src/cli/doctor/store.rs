@@ -73,7 +73,8 @@ pub(super) async fn check_store(
 async fn check_format(config: &Config, stores: &Stores) -> Vec<CheckResult> {
     let Ok(markers) = stores.installation.get_markers().await else { return Vec::new() };
     let format = StoreFormat::from_markers(&markers);
-    let mut checks = Vec::from_iter(older_format_note(&markers));
+    let is_new = stores.is_empty().await == Ok(true);
+    let mut checks = Vec::from_iter(older_format_note(&markers).filter(|_| !is_new));
     if let Ok(Some(node)) = stores.find_older_node(config, format).await {
         let message = format!("{node} is running, but cannot read the store's format {}: stop it", format.name());
         checks.push(CheckResult::new("nodes", CheckVerdict::Finding, message));

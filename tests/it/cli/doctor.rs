@@ -63,6 +63,18 @@ fn a_server_from_another_folder_is_reported_as_another_program() {
 }
 
 #[test]
+fn an_open_folder_is_a_finding_only_if_it_has_the_store() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().join(".belfry");
+    std::fs::create_dir(&folder).unwrap();
+    std::fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o777)).unwrap();
+    assert_check(&run_doctor(dir.path(), &[], &[]).1, "folder", "finding", "chmod 700");
+    let redis = RedisServer::start_default();
+    let env = [("BELFRY__STORE__KIND", "redis"), ("BELFRY__STORE__REDIS__URL", &redis.url())];
+    assert_check(&run_doctor(dir.path(), &[], &env).1, "folder", "ok", "is writable");
+}
+
+#[test]
 fn a_store_that_cannot_be_created_is_a_finding() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("file"), "x").unwrap();
@@ -212,6 +224,14 @@ fn slow_history_is_checked_and_redis_memory_is_projected() {
     let env_as_guest = [env_without_history, &[("BELFRY__HISTORY__URL", guest_url.as_str())][..]].concat();
     assert_check(&run_doctor(dir.path(), &[], &env_as_guest).1, "history access", "finding", "granted to PUBLIC");
     assert_check(&run_doctor(dir.path(), &[], env_with_history).1, "history access", "ok", "only to their owner");
+
+    let new_redis = RedisServer::start_default();
+    let new_redis_url = new_redis.url();
+    let foreign_url = postgres.url_of(&postgres.create_database()).replace("postgres@", "guest@");
+    let new_env = [env[0], env[1], (env[2].0, &new_redis_url), (env[3].0, &foreign_url)];
+    let checks = run_doctor(dir.path(), &[], &new_env).1;
+    assert_check(&checks, "history", "finding", "GRANT CREATE ON SCHEMA to it\nNodes are not ready");
+    assert!(checks.iter().all(|check| check.0 != "store format"), "{checks:?}");
 
     postgres.stop();
     let (code, checks) = run_doctor(dir.path(), &[], env_with_history);

@@ -74,7 +74,7 @@ pub struct ApiKey {
     pub created_at: UnixMs,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked_at: Option<UnixMs>,
-    /// Present for a restricted key. Like the next two fields, it needs store format 0.8.
+    /// Present for a restricted key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub only: Option<KeyLimits>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -151,7 +151,7 @@ pub struct Device {
     pub token: DeviceToken,
     /// Time of the latest registration, with this or another token. Never moves backwards.
     pub registered_at: UnixMs,
-    /// Time of the first registration, if there has been another. Needs store format 0.8.
+    /// Time of the first registration, if there has been another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub added_at: Option<UnixMs>,
     #[serde(flatten)]

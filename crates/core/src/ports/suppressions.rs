@@ -108,7 +108,7 @@ pub struct SuppressionEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     /// Who made an unsubscribe, by their [hashes](crate::policy::retained::RetainedOptOuts::person_hash). Empty, or
-    /// with [`UNKNOWN_PERSON`], if nobody knows. Needs store format 0.8.
+    /// with [`UNKNOWN_PERSON`], if nobody knows.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub people: BTreeSet<String>,
 }

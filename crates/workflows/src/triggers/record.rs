@@ -55,7 +55,7 @@ pub(crate) struct TriggerState {
     pub environment: String,
     pub workflow: String,
     pub created_at: UnixMs,
-    /// Later than `created_at`. Needs store format 0.8.
+    /// Later than `created_at`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_at: Option<UnixMs>,
     /// The longest deduplication window of the workflow's classes.
