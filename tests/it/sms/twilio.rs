@@ -217,6 +217,17 @@ fn a_number_with_its_trunk_prefix_is_sent_without_it() {
 }
 
 #[test]
+fn twilio_is_told_which_messages_are_essential() {
+    let app = TwilioApp::start(None);
+    for (class, intent) in [("security", Some("notifications")), ("transactional", None)] {
+        app.server.send(class, &sms_request(class, ANN_PHONE, "Hello"));
+        assert_eq!(app.accept_next("SM1").get("MessageIntent").map(String::as_str), intent);
+    }
+    app.server.post("/v1/codes", "code", &json!({"recipient": "ann", "purpose": "login", "to": {"phone": ANN_PHONE}}));
+    assert_eq!(app.accept_next("SM2")["MessageIntent"], "otp");
+}
+
+#[test]
 fn an_undelivered_message_is_sent_once_more() {
     with_each_store(|app| {
         let (id, request_form) = app.send_and_accept("SM1", "code");

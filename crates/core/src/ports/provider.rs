@@ -54,6 +54,7 @@ pub struct CallContext {
     /// The notification of an inbox message, or of one that is sent from a brand's account.
     pub notification: Option<Box<Notification>>,
     pub is_high_priority: bool,
+    pub is_login_code: bool,
     /// Sent to a webhook's receiver: this call's trace context if it is traced, otherwise the caller's.
     pub traceparent: Option<String>,
     /// The authentication and custom headers of the registered endpoint that a webhook is sent to.
@@ -73,6 +74,7 @@ impl CallContext {
             recipient_ids: OnceLock::new(),
             notification: None,
             is_high_priority: false,
+            is_login_code: false,
             traceparent: None,
             endpoint_headers: HeaderMap::new(),
         }

@@ -57,6 +57,7 @@ impl<'c, 'a> Called<'c, 'a> {
             prepared.endpoint.iter().for_each(|endpoint| endpoint.add_credentials(&mut context));
         }
         context.is_high_priority = delivery.lane.priority == Priority::High;
+        context.is_login_code = claim.notification.is_login_code();
         let needs_notification = delivery.channel == ChannelKind::Inbox || provider.adapter.uses_brand_accounts();
         context.notification = needs_notification.then(|| claim.notification.clone().into());
 

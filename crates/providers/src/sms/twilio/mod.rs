@@ -198,8 +198,14 @@ impl Provider for TwilioProvider {
             Err(reason) => return Outcome::Refused { reason },
         };
         let sender_field = if is_messaging_service(sms.from) { "MessagingServiceSid" } else { "From" };
-        match self.create_message(outgoing, &[("To", sms.to), (sender_field, sms.from), ("Body", sms.text)], call).await
-        {
+        let mut fields = vec![("To", sms.to), (sender_field, sms.from), ("Body", sms.text)];
+        // Otherwise Twilio's Compliance Toolkit guesses the purpose, and may postpone the message until the morning.
+        if call.is_login_code {
+            fields.push(("MessageIntent", "otp"));
+        } else if outgoing.is_required {
+            fields.push(("MessageIntent", "notifications"));
+        }
+        match self.create_message(outgoing, &fields, call).await {
             Ok((status, sid)) => sms.accepted_outcome(status, Some(sid)),
             Err(outcome) => outcome,
         }
