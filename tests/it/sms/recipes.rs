@@ -131,7 +131,10 @@ fn telnyx_receipts_need_the_signature_and_the_reference() {
     let request = stub.next_request();
     let url = request.json()["webhook_url"].as_str().unwrap().to_owned();
     assert_eq!(request.request_line, "POST /v2/messages");
-    assert_eq!(request.json(), json!({"to": ANN_PHONE, "from": "+46700000001", "text": "Hello", "webhook_url": url}));
+    let mut body = request.json();
+    let validity_ms = body.as_object_mut().unwrap().remove("validity_period_secs").unwrap();
+    assert!((5_000..=600_000).contains(&validity_ms.as_u64().unwrap()), "{validity_ms}");
+    assert_eq!(body, json!({"to": ANN_PHONE, "from": "+46700000001", "text": "Hello", "webhook_url": url}));
     request.respond(200, &json!({"data": {"id": "m1"}}));
     expect_final_state(&server, &id, "accepted");
 
