@@ -42,8 +42,7 @@ impl ApiMailbox {
     }
 
     /// Returns the name as a quoted string.
-    #[must_use]
-    pub fn quoted_name(&self) -> Option<String> {
+    fn quoted_name(&self) -> Option<String> {
         self.name.as_ref().map(|name| format!("\"{}\"", name.replace('\\', "\\\\").replace('"', "\\\"")))
     }
 

@@ -6,6 +6,11 @@ use belfry_core::message::{Address, Attachment, EmailMessage};
 use crate::mime::size;
 
 const MIB: usize = 1024 * 1024;
+/// The file types that Amazon SES refuses. Resend sends through SES.
+pub const SES_FORBIDDEN_EXTENSIONS: &str = "ade adp app asp bas bat cer chm cmd com cpl crt csh der exe fxp gadget \
+    hta inf ins isp its js jse ksh lib lnk mad maf mag mam maq mar mas mat mau mav maw mda mdb mde mdt mdw mdz msc \
+    msh msh1 msh1xml msh2 msh2xml mshxml msi msp mst ops pcd pif plg prf prg ps1 ps1xml ps2 ps2xml psc1 psc2 reg scf \
+    scr sct shb shs sys tmp url vb vbe vbs vps vsmacros vss vst vsw vxd ws wsc wsf wsh xnk";
 
 /// Rejects non-ASCII local parts, for an API that does not support internationalized addresses (RFC 6531). An
 /// international domain is allowed, because it is sent as punycode.
@@ -44,6 +49,14 @@ pub fn empty_subject(mail: &EmailMessage) -> Option<String> {
 pub fn larger_than(mail: &EmailMessage, max_mib: usize) -> Option<String> {
     size::exceeds(mail, max_mib * MIB)
         .then(|| format!("an email of more than {max_mib} MiB, with attachments counted after base64 encoding"))
+}
+
+/// Rejects an attachment with one of these extensions, which are separated by spaces.
+#[must_use]
+pub fn forbidden_attachment(mail: &EmailMessage, forbidden: &str) -> Option<String> {
+    let mut extensions = mail.attachments.iter().filter_map(file_extension);
+    let extension = extensions.find(|extension| forbidden.split(' ').any(|listed| listed == extension))?;
+    Some(format!("an attachment whose file name ends in .{extension}"))
 }
 
 /// Returns the extension of an attachment's file name in lower case.

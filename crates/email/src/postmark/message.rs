@@ -10,10 +10,8 @@ use crate::calendar;
 use crate::http_api::{ApiEmail, ApiMailbox, limits};
 
 const MAX_MESSAGE_MIB: usize = 10;
-const FORBIDDEN_EXTENSIONS: [&str; 31] = [
-    "bat", "bin", "chm", "com", "cpl", "crt", "exe", "hlp", "hta", "inf", "ins", "isp", "jse", "lnk", "mdb", "msc",
-    "msi", "msp", "mst", "pcd", "pif", "reg", "scr", "sct", "shs", "vba", "vbe", "vbs", "wsf", "wsh", "wsl",
-];
+const FORBIDDEN_EXTENSIONS: &str = "bat bin chm com cpl crt exe hlp hta inf ins isp jse lnk mdb msc msi msp mst pcd pif \
+    reg scr sct shs vba vbe vbs wsf wsh wsl";
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -78,13 +76,8 @@ impl<'a> Message<'a> {
 }
 
 pub(super) fn unsupported_content(mail: &EmailMessage, recipient: &Address) -> Option<String> {
-    let forbidden_attachment = || {
-        let mut extensions = mail.attachments.iter().filter_map(limits::file_extension);
-        let extension = extensions.find(|extension| FORBIDDEN_EXTENSIONS.contains(&extension.as_str()))?;
-        Some(format!("an attachment whose file name ends in .{extension}"))
-    };
     limits::non_ascii_address(mail, recipient)
         .or_else(|| limits::alternative_body(mail))
         .or_else(|| limits::larger_than(mail, MAX_MESSAGE_MIB))
-        .or_else(forbidden_attachment)
+        .or_else(|| limits::forbidden_attachment(mail, FORBIDDEN_EXTENSIONS))
 }

@@ -84,6 +84,7 @@ pub(super) fn unsupported_content(mail: &EmailMessage, recipient: &Address) -> O
         .or_else(|| limits::alternative_body(mail))
         .or_else(|| limits::repeated_header(mail))
         .or_else(|| limits::empty_subject(mail))
+        .or_else(|| limits::forbidden_attachment(mail, limits::SES_FORBIDDEN_EXTENSIONS))
         .or_else(|| mail.attachments.iter().find_map(mismatched_extension))
 }
 

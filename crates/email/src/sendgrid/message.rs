@@ -1,6 +1,6 @@
 //! Builds the body of SendGrid's `POST /v3/mail/send`, and rejects content that the API does not support.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::message::{Address, Attachment, EmailMessage};
 use serde::Serialize;
@@ -44,10 +44,7 @@ struct Mailbox {
 
 impl Mailbox {
     fn new(mailbox: &ApiMailbox) -> Self {
-        // SendGrid reads an unquoted comma or semicolon as the start of another recipient.
-        let needs_quotes = mailbox.name.as_ref().is_some_and(|name| name.contains([',', ';']));
-        let name = if needs_quotes { mailbox.quoted_name() } else { mailbox.name.clone() };
-        Self { email: mailbox.address.as_str().to_owned(), name }
+        Self { email: mailbox.address.as_str().to_owned(), name: mailbox.name.clone() }
     }
 }
 
@@ -90,10 +87,11 @@ impl<'a> Message<'a> {
                 value: &part.text,
             }),
         );
-        let (reply_to, reply_to_list) = match email.reply_to.as_slice() {
-            [single_mailbox] => (Some(Mailbox::new(single_mailbox)), Vec::new()),
-            mailboxes => (None, mailboxes.iter().map(Mailbox::new).collect()),
-        };
+        // SendGrid refuses a list with a repeated address.
+        let mut seen = BTreeSet::new();
+        let unique = email.reply_to.iter().filter(|mailbox| seen.insert(mailbox.address.as_str().to_lowercase()));
+        let mut reply_to_list = Vec::from_iter(unique.map(Mailbox::new));
+        let reply_to = if reply_to_list.len() == 1 { reply_to_list.pop() } else { None };
         Self {
             personalizations: [Personalization { to: [Mailbox::new(&email.recipient)] }],
             from: Mailbox::new(&email.from),

@@ -48,6 +48,7 @@ impl EmailApi for SesApi {
             .then(|| format!("an {TAGS_HEADER} header other than name=value pairs of letters, digits, - and _"))
             .or_else(|| limits::non_ascii_address(mail, recipient))
             .or_else(|| limits::larger_than(mail, MAX_EMAIL_MIB))
+            .or_else(|| limits::forbidden_attachment(mail, limits::SES_FORBIDDEN_EXTENSIONS))
     }
 
     fn send_request(&self, email: &ApiEmail<'_>) -> Result<Request<Bytes>, Outcome> {

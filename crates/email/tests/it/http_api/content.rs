@@ -9,7 +9,7 @@ use belfry_test_support::mail::{leased_call, mailbox, named_mailbox, outgoing_em
 use serde_json::json;
 
 use super::attachment;
-use super::cases::{graph, mailgun, postmark, resend, sendgrid};
+use super::cases::{graph, mailgun, postmark, resend, sendgrid, ses};
 
 #[tokio::test]
 async fn a_display_name_cannot_add_a_recipient() {
@@ -19,7 +19,7 @@ async fn a_display_name_cannot_add_a_recipient() {
     let formatted = format!("{quoted_name} <ann@example.com>");
     assert_eq!(postmark().request_for(&outgoing).await.json()["To"], formatted);
     assert_eq!(resend().request_for(&outgoing).await.json()["to"], json!([formatted]));
-    let personalization = json!([{"to": [{"email": "ann@example.com", "name": quoted_name}]}]);
+    let personalization = json!([{"to": [{"email": "ann@example.com", "name": r#"" <eve@example.com>, Ann"#}]}]);
     assert_eq!(sendgrid().request_for(&outgoing).await.json()["personalizations"], personalization);
 }
 
@@ -62,7 +62,8 @@ async fn unsupported_content_is_refused_with_the_reason_and_without_a_call() {
         (with_headers(&["X-Tag", "x-tag"]), "sendgrid resend", "the header x-tag more than once"),
         (with_headers(&["X-SG-ID"]), "sendgrid", "reserved header"),
         (EmailMessage { subject: String::new(), ..plain_email() }, "sendgrid resend", "without a subject"),
-        (with_file(attachment("setup.EXE", "application/octet-stream")), "postmark", "ends in .exe"),
+        (with_file(attachment("setup.EXE", "application/octet-stream")), "postmark resend", "ends in .exe"),
+        (with_file(attachment("site.cer", "application/pkix-cert")), "resend", "ends in .cer"),
         (with_file(attachment("data.txt", "text/csv; charset=utf-8")), "resend", "ends in .txt; use .csv"),
         (with_file(attachment("data.log", "text/plain")), "", ""),
         (with_file(large_file), "postmark", "more than 10 MiB"),
@@ -80,6 +81,23 @@ async fn unsupported_content_is_refused_with_the_reason_and_without_a_call() {
             assert!(stub.requests().is_empty());
         }
     }
+}
+
+#[tokio::test]
+async fn ses_refuses_a_forbidden_file_type() {
+    let attachments = vec![attachment("cert.crt", "application/x-x509-ca-cert")];
+    let outgoing = outgoing_email(EmailMessage { attachments, ..plain_email() });
+    let stub = ApiStub::start([ses().accepted]);
+    let problem = ses().provider(&stub.url).unsupported_content(&outgoing.message, &outgoing.address);
+    assert!(problem.is_some_and(|problem| problem.ends_with(".crt")));
+}
+
+#[tokio::test]
+async fn sendgrid_gets_each_reply_address_once_and_names_without_quotes() {
+    let reply_to = vec![named_mailbox("Shop, Inc.", "help@example.com"), mailbox("Help@example.com")];
+    let body = sendgrid().request_for(&outgoing_email(EmailMessage { reply_to, ..plain_email() })).await.json();
+    assert_eq!(body["reply_to"], json!({"email": "help@example.com", "name": "Shop, Inc."}));
+    assert_eq!(body.get("reply_to_list"), None);
 }
 
 #[tokio::test]
