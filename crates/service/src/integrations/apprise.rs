@@ -14,7 +14,8 @@ use mail_parser_0::decoders::html::html_to_text;
 use serde_json::{Map, Value, json};
 
 use super::{
-    IntegrationMessage, content_for_all_channels, content_hashes_json, join_with_spaces, mime, strip_control_chars,
+    IntegrationMessage, content_for_all_channels, content_hashes_json, join_with_spaces, markdown, mime,
+    strip_control_chars,
 };
 
 const MESSAGE_TYPES: [&str; 4] = ["info", "success", "warning", "failure"];
@@ -210,28 +211,29 @@ impl AppriseRequest {
         if body.is_empty() && files.is_empty() {
             return Err(field_problem("/body", "is required, unless there is an attachment"));
         }
-        let build_content = |text: &str| {
+        let build_content = |text: &str, html: Option<&str>| {
             let title = self.first_value("title");
             let is_blank = title.is_empty() && text.trim().is_empty();
             let mut content =
                 content_for_all_channels(if is_blank { "(no subject)" } else { title }, text, message_type);
-            if format == "html" && !body.is_empty() {
-                content.insert("html".into(), strip_control_chars(body).into());
+            if let Some(html) = html.filter(|html| !html.is_empty()) {
+                content.insert("html".into(), strip_control_chars(html).into());
             }
             content
         };
-        // Compute the fingerprint from the HTML with its tags stripped, to match stored fingerprints, even if a better
-        // text version is sent.
-        let stripped_text = if format == "html" { html_to_text(body) } else { body.to_owned() };
-        let mut content = build_content(&stripped_text);
+        // Stored fingerprints are of Markdown as it was written, and of HTML with its tags stripped.
+        let mut content =
+            if format == "html" { build_content(&html_to_text(body), Some(body)) } else { build_content(body, None) };
         content.insert("attachments".into(), Value::Array(files));
         let fingerprint_json = content_hashes_json(&content);
-        // If the HTML is too large or complex to convert to formatted text, the tag-stripped text is used.
-        if format == "html"
-            && plain::is_simple(body)
-            && let Some(text) = plain::from_html(body)
-        {
-            content.extend(build_content(text.trim_end()));
+        let rendered = (format == "markdown" && body.len() <= plain::MAX_HTML_BYTES).then(|| markdown::to_html(body));
+        if let Some(html) = rendered.as_deref().or((format == "html").then_some(body)) {
+            // If the HTML is too large or complex to lay out, its tags are only stripped.
+            let text = plain::is_simple(html).then(|| plain::from_html(html)).flatten();
+            content.extend(match text {
+                Some(text) => build_content(text.trim_end(), Some(html)),
+                None => build_content(&html_to_text(html), Some(html)),
+            });
         }
         Ok(IntegrationMessage {
             key: String::new(),
@@ -312,6 +314,19 @@ mod tests {
             let words: Vec<&str> = content[field].as_str().unwrap().split_whitespace().collect();
             assert_eq!(words, ["Queue", "depth", "12", "Open", "<https://x.example/q>"], "{field}");
         }
+    }
+
+    #[test]
+    fn markdown_is_rendered_and_keeps_its_fingerprint() {
+        let body = "db_1 is **down**\nowner: <none>, [log](https://x.example/l)";
+        let message = parse_message(&json!({"format": "markdown", "body": body}));
+        let html = "<p>db_1 is <strong>down</strong><br />\n\
+                    owner: &lt;none&gt;, <a href=\"https://x.example/l\">log</a></p>\n";
+        assert_eq!([&message.content["subject"], &message.content["html"]], ["db_1 is down", html]);
+        for field in ["text", "sms", "chat"] {
+            assert_eq!(message.content[field], "db_1 is down\nowner: <none>, log <https://x.example/l>", "{field}");
+        }
+        assert_eq!(message.fingerprint_json, parse_message(&json!({"body": body})).fingerprint_json);
     }
 
     #[test]

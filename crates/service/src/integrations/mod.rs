@@ -6,6 +6,7 @@ pub mod alerts;
 pub mod apprise;
 mod dedup_window;
 pub mod mail;
+mod markdown;
 mod mime;
 
 use std::collections::BTreeSet;
