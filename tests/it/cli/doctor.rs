@@ -225,6 +225,9 @@ fn slow_history_is_checked_and_redis_memory_is_projected() {
     assert_check(&run_doctor(dir.path(), &[], &env_as_guest).1, "history access", "finding", "granted to PUBLIC");
     assert_check(&run_doctor(dir.path(), &[], env_with_history).1, "history access", "ok", "only to their owner");
 
+    postgres.sql("DELETE FROM belfry_migrations WHERE version > 7");
+    assert_check(&run_doctor(dir.path(), &[], env_with_history).1, "history", "note", "which `belfry serve` upgrades");
+
     let new_redis = RedisServer::start_default();
     let new_redis_url = new_redis.url();
     let foreign_url = postgres.url_of(&postgres.create_database()).replace("postgres@", "guest@");

@@ -178,12 +178,7 @@ impl TopicNotification {
             expires_at: None,
             follows_batch: false,
         };
-        let mut workflow = Workflow::single_send(TOPIC_NOTIFICATION_WORKFLOW, send);
-        // The definition says which store format the trigger needs.
-        for send in workflow.definition.steps.iter_mut().filter_map(|step| step.send.as_mut()) {
-            send.app.clone_from(&self.app);
-        }
-        Arc::new(workflow)
+        Arc::new(Workflow::single_send(TOPIC_NOTIFICATION_WORKFLOW, send))
     }
 }
 
