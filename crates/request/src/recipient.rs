@@ -22,7 +22,7 @@ use crate::{closed_sets, rules};
 /// Maximum length of an attribute's name, in characters.
 pub const MAX_ATTRIBUTE_NAME_CHARS: usize = 64;
 /// Maximum length of an attribute's value, in characters.
-pub const MAX_ATTRIBUTE_VALUE_CHARS: usize = 255;
+pub const MAX_ATTRIBUTE_VALUE_CHARS: usize = 2_000;
 /// Maximum number of devices per recipient.
 pub const MAX_DEVICES: usize = 50;
 /// Maximum length of a device token or Web Push subscription, in characters.
@@ -77,8 +77,8 @@ request! {
         pub locale: Option<String> = language_tag().doc_pattern(LOCALE_PATTERN),
         /// An IANA time zone.
         pub time_zone: Option<String> = time_zone(),
-        /// Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-        /// Numbers and booleans are stored and returned as text.
+        /// Custom attributes, used to select broadcast audiences. At most 100 and 32 KiB, with names of 1 to 64
+        /// characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
         pub attributes: Option<BTreeMap<String, String>> = custom(Kind::ScalarMap, read_attributes),
         /// Orders the writes of this profile, such as the user's `updated_at` in milliseconds. A field that was set or
         /// removed with a higher one stays as it is. Unrelated to a trigger's own `sequence`.
@@ -158,7 +158,7 @@ pub fn read_attributes(node: &Node<'_>, problems: &mut Problems) -> Option<BTree
     require_object(node, problems)?;
     let read_value = |value: &Node<'_>, problems: &mut Problems| match value.value {
         Value::Bool(_) | Value::Number(_) if value.raw.len() <= MAX_ATTRIBUTE_VALUE_CHARS => Some(value.raw.to_owned()),
-        Value::Text(_) => rules::text(MAX_ATTRIBUTE_VALUE_CHARS).read(value, problems),
+        Value::Text(_) => rules::multiline_text(MAX_ATTRIBUTE_VALUE_CHARS).read(value, problems),
         _ => problems.check("", Err("must be a string, a number or a boolean")),
     };
     let mut attributes = BTreeMap::new();

@@ -63,6 +63,17 @@ fn names_lose_only_the_apostrophe_that_the_export_added() {
 }
 
 #[test]
+fn a_wide_export_with_a_postal_address_is_imported() {
+    let importer = Importer::start();
+    let columns: String = (1..100).flat_map(|number| [",attributes.a".to_owned(), number.to_string()]).collect();
+    let file = format!("id,attributes.address{columns}\r\nann,\"1 Main St \r\nSpringfield\"{}", ",x".repeat(99));
+    importer.import(&file, &[], 0);
+    let mut attributes = Value::from_iter((1..100).map(|number| (format!("a{number}"), "x")));
+    attributes["address"] = "1 Main St\nSpringfield".into();
+    importer.assert_stored("ann", &json!({"attributes": attributes}));
+}
+
+#[test]
 fn a_number_without_a_plus_is_not_given_to_the_wrong_country() {
     let importer = Importer::start();
     let file = "id,primary_phone_number\nmia,46701740605\nole,4915228817386";

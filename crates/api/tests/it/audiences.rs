@@ -101,7 +101,7 @@ async fn stored_recipients_are_selected_as_an_audience_by_attributes() {
         app.request(Method::POST, "/v1/notifications/search").json(&json!({"recipient": "ann"})).send().await;
     assert_eq!(search_response.json()["data"].as_array().unwrap().len(), 1);
     let too_many_attributes: serde_json::Map<String, Value> =
-        (0..21).map(|index| (format!("a{index}"), json!("x"))).collect();
+        (0..101).map(|index| (format!("a{index}"), json!("x"))).collect();
     let response =
         app.request(Method::PUT, "/v1/recipients/dora").json(&json!({"attributes": too_many_attributes})).send().await;
     assert_eq!(response.error_pointers(), ["/attributes"]);

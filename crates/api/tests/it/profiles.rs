@@ -18,6 +18,7 @@ async fn concurrent_patches_all_apply_and_a_refused_one_changes_nothing() {
         patch(&app, json!({"name": "Ann", "avatar_url": "https://example.com/a", "locale": "sv"})).await.status,
         201
     );
+    patch(&app, json!({"attributes": Value::from_iter((20..100).map(|number| (number.to_string(), "x")))})).await;
     futures::future::join_all((0..20).map(|number| patch(&app, json!({"attributes": {number.to_string(): "x"}}))))
         .await;
     for (body, pointer) in [
@@ -28,9 +29,20 @@ async fn concurrent_patches_all_apply_and_a_refused_one_changes_nothing() {
         assert_eq!(patch(&app, body).await.error_pointers(), [pointer]);
     }
     let ann = patch(&app, json!({"attributes": {"0": null}})).await.json();
-    assert_eq!(ann["attributes"].as_object().unwrap().len(), 19);
+    assert_eq!(ann["attributes"].as_object().unwrap().len(), 99);
     patch(&app, json!({"avatar_url": null, "attributes": null})).await;
     assert_eq!(app.get(ANN).await.json(), json!({"id": "auth0|a/b", "name": "Ann", "locale": "sv", "devices": []}));
+}
+
+#[tokio::test]
+async fn attributes_can_be_long_and_have_line_breaks_up_to_a_total_size() {
+    let app = TestApp::new().await;
+    let notes = |numbers: std::ops::Range<u8>| json!({"attributes": Value::from_iter(numbers.map(|number| (number.to_string(), "x".repeat(2_000))))});
+    assert_eq!(patch(&app, notes(0..16)).await.status, 201);
+    let address = "1 Main St\r\nSpringfield";
+    assert_eq!(patch(&app, json!({"attributes": {"address": address}})).await.json()["attributes"]["address"], address);
+    let refusal = patch(&app, notes(16..17)).await;
+    assert!(refusal.error_pointers() == ["/attributes"] && refusal.text.contains("32768 bytes"), "{}", refusal.text);
 }
 
 #[tokio::test]

@@ -273,7 +273,7 @@ async fn each_route_needs_its_permission_and_other_owners_see_nothing() {
 #[tokio::test]
 async fn a_partial_trigger_skips_and_reports_invalid_profiles() {
     let app = delayed_mail_app().await;
-    put_recipient(&app, "cat", (0..20).map(|index| (format!("a{index}"), "x")).collect()).await;
+    put_recipient(&app, "cat", (0..100).map(|index| (format!("a{index}"), "x")).collect()).await;
     let recipients = json!([{"id": "ann", "name": "Ann"}, {"id": "dan", "email": "dan"}, {"id": "cat", "attributes": {"one_more": "x"}}]);
     let mut body =
         json!({"to": {"recipients": recipients}, "actor": {"id": "eve", "phone": "none"}, "data": {"order": 42}});

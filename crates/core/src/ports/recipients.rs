@@ -81,7 +81,9 @@ pub struct ProfileSwap {
 }
 
 /// Maximum attributes per recipient.
-pub const MAX_ATTRIBUTES: usize = 20;
+pub const MAX_ATTRIBUTES: usize = 100;
+/// Maximum size of the names and values of a recipient's attributes.
+pub const MAX_ATTRIBUTES_BYTES: usize = 32 * 1024;
 /// Maximum number of recipients in one page.
 pub const MAX_RECIPIENT_PAGE_SIZE: u16 = 128;
 

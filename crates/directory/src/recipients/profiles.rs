@@ -8,7 +8,7 @@ use belfry_core::loss_gate::ServerPin;
 use belfry_core::person::Identity;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
-use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile, ProfileSwap, Recipient};
+use belfry_core::ports::recipients::{MAX_ATTRIBUTES, MAX_ATTRIBUTES_BYTES, Profile, ProfileSwap, Recipient};
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
 use belfry_core::store_deadline;
 use belfry_domain::UnixMs;
@@ -175,9 +175,7 @@ impl RecipientService {
             }
             let Recipient { profile: old, devices } = stored.unwrap_or_default();
             let profile = self.merge(owner, &write, base)?;
-            if profile.attributes.len() > MAX_ATTRIBUTES {
-                let count = profile.attributes.len();
-                let detail = format!("must have at most {MAX_ATTRIBUTES} members with the stored ones, got {count}");
+            if let Some(detail) = attributes_error(&profile) {
                 problems.push(FieldProblem::new(format!("{pointer}/attributes"), detail));
             }
             let is_renewal_due = !write.is_new
@@ -214,7 +212,7 @@ impl RecipientService {
                 }
                 let expected = stored.unwrap_or_default().profile;
                 let mut new = self.merge(owner, &write, base)?;
-                if new.attributes.len() > MAX_ATTRIBUTES {
+                if attributes_error(&new).is_some() {
                     // Another write has taken the room since the merge was planned.
                     new.attributes.retain(|name, _| expected.attributes.contains_key(name));
                 }
@@ -318,4 +316,14 @@ impl RecipientService {
         }
         Ok(profile)
     }
+}
+
+fn attributes_error(Profile { attributes, .. }: &Profile) -> Option<String> {
+    let count = attributes.len();
+    let bytes: usize = attributes.iter().map(|(name, value)| name.len() + value.len()).sum();
+    if count > MAX_ATTRIBUTES {
+        return Some(format!("must have at most {MAX_ATTRIBUTES} members with the stored ones, got {count}"));
+    }
+    (bytes > MAX_ATTRIBUTES_BYTES)
+        .then(|| format!("must have at most {MAX_ATTRIBUTES_BYTES} bytes with the stored ones, got {bytes}"))
 }

@@ -320,7 +320,8 @@ impl Target for Profiles<'_> {
         for Attribute { name, text, .. } in self.attribute_cells(header, row) {
             let date = conventions.to_iso_date(&name, &text, &self.options, &mut warn);
             let value = date.or_else(|| conventions.to_plain_number(&name, &text, &self.options, &mut warn));
-            item["attributes"][name] = value.unwrap_or_else(|| to_one_line(text.as_str())).into();
+            let to_lines = || Vec::from_iter(text.trim().lines().map(to_one_line)).join("\n");
+            item["attributes"][name] = value.unwrap_or_else(to_lines).into();
         }
         if let Some(export) = Columns::find(header) {
             let is_subscribed_on = |channel| conventions.subscribers.contains(header, row, channel);
