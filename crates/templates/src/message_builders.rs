@@ -106,6 +106,10 @@ pub fn build_email(
     }
     let text = match (body.text, &body.html) {
         (Some(text), _) => text,
+        (None, Some(html)) if html.len() > plain::MAX_HTML_BYTES => {
+            let message = "HTML of over 256 KiB is not converted to plain text; shorten it, or provide a text part";
+            return Err(RenderError::new(RenderErrorKind::Failed, message));
+        }
         (None, Some(html)) => plain::convert(html, body.rules).ok_or_else(unconvertible_html_error)?,
         (None, None) => return Err(missing_part_error("an email needs a text or an HTML part")),
     };

@@ -366,8 +366,10 @@ impl<'a> TemplateRenderer<'a> {
                 .is_some()
                 .then(|| self.render_file(&filename_template_name(index), MAX_SUBJECT_BYTES))
                 .transpose()?;
-            let filename =
-                rendered_name.map_or_else(|| spec.file.clone(), |rendered_name| text::to_single_line(&rendered_name));
+            // Ordinary data, such as the invoice number 2027/0042, must not stop the email.
+            let is_forbidden = |character| "/\\".contains(character) || mail_rules::is_deceptive(character);
+            let to_filename = |name: String| text::to_single_line(&name).replace(is_forbidden, "_");
+            let filename = rendered_name.map_or_else(|| spec.file.clone(), to_filename);
             let attachment = attachments::build_attachment(spec, filename, &self.template.files);
             if let Some((field, reason)) = mail_rules::attachment_errors(&attachment, attachments).into_iter().next() {
                 let reason = format!("attachment `{}`: `{field}` {reason}", spec.file);

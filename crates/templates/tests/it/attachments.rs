@@ -114,6 +114,23 @@ fn assert_large_files_are_exported_separately(dir: &Path, importing_catalog: &Te
 }
 
 #[test]
+fn characters_that_a_file_name_cannot_have_are_replaced() {
+    let dir = dir_with_attachments("x", &[]);
+    let catalog = TemplateCatalog::load(dir.path()).unwrap();
+    let inputs = template_inputs(&catalog, "t", None, r#"{"order": "2027/0042\\1\u202e"}"#);
+    assert_eq!(render_email(&catalog, &inputs).attachments[0].filename, "Terms 2027_0042_1_.pdf");
+}
+
+#[test]
+fn html_that_is_too_large_for_a_generated_text_part_names_the_limit() {
+    let dir = dir_with_attachments("{{ order }}", &[]);
+    let catalog = TemplateCatalog::load(dir.path()).unwrap();
+    let inputs = template_inputs(&catalog, "t", None, &format!(r#"{{"order": "{}"}}"#, "<".repeat(70_000)));
+    let error = render(&catalog, &inputs, ChannelKind::Email).unwrap_err();
+    assert!(error.message.contains("over 256 KiB"), "{error}");
+}
+
+#[test]
 fn missing_or_oversized_files_are_rejected_with_their_location() {
     let oversized_content = vec![0_u8; 512 * 1024 + 1];
     let max_size_content = vec![0_u8; 512 * 1024];
