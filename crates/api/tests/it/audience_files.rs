@@ -64,6 +64,25 @@ async fn slow_a_row_that_is_read_differently_in_a_second_upload_is_a_conflict() 
 }
 
 #[tokio::test]
+async fn a_skipped_row_shows_how_its_columns_are_read() {
+    let app = TestApp::new().await;
+    let request = json!({"name": "n", "notification": {"class": "marketing", "template": "order_shipped"}});
+    let path = create_broadcast(&app, "k", &request).await;
+    let ann = "email,order,amount,due,subscribed\nann@example.com,7,1.200,04/03/2027,yes\n";
+    for (bob, expected_columns) in [
+        ("", vec!["amount", "due"]),
+        ("bob@example.com,8,\"12,50\",25/04/2027,no", vec![]),
+        ("bob,8,\"12,50\",25/04/2027,yes", vec![]),
+    ] {
+        let response = upload(&app, &path, CSV, &format!("{ann}{bob}")).await.json();
+        let warnings = response["warnings"].as_array().into_iter().flatten();
+        let columns = warnings.filter_map(|warning| warning["column"].as_str());
+        let ambiguous_columns = Vec::from_iter(columns.filter(|column| ["amount", "due"].contains(column)));
+        assert_eq!(ambiguous_columns, expected_columns, "{response}");
+    }
+}
+
+#[tokio::test]
 async fn the_upload_and_the_preview_report_how_the_file_was_parsed() {
     let app = TestApp::new().await;
     let request = json!({"name": "n", "notification": {"class": "marketing", "template": "order_shipped"}});

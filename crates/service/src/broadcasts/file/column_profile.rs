@@ -27,6 +27,7 @@ const NON_BOOLEAN_COLUMN_WORDS: &[&str] =
 /// `(first line number, line count)` of the cells that have a given problem.
 type Occurrences = Option<(u64, u64)>;
 
+#[derive(Clone)]
 pub(super) struct ColumnProfile {
     name: String,
     decimal_mark: ConventionEvidence<DecimalMark>,
@@ -51,6 +52,16 @@ impl ColumnProfile {
             garbled_cells: None,
             rounded_numbers: None,
         }
+    }
+
+    /// Takes a cell of a row that is not sent. It shows the column's formats like any other, but causes no warning.
+    pub fn observe_skipped(&mut self, line: u64, cell: &str) {
+        let mut observed = self.clone();
+        observed.observe(line, cell);
+        observed.decimal_mark.ambiguous_line_and_count = self.decimal_mark.ambiguous_line_and_count;
+        observed.date_order.ambiguous_line_and_count = self.date_order.ambiguous_line_and_count;
+        self.decimal_mark = observed.decimal_mark;
+        self.date_order = observed.date_order;
     }
 
     /// Updates the profile with one cell of the column.

@@ -49,8 +49,12 @@ impl TableRows {
 
     pub fn parse(&mut self, row: &Row, builder: &mut RowBuilder) -> FilteredRow {
         let cells = row_cells(&self.header, row);
-        let Some((id, to)) = builder.build_unless_opted_out(&cells, &self.header, &self.consent_columns, row)? else {
-            return Ok(None);
+        let built = builder.build_unless_opted_out(&cells, &self.header, &self.consent_columns, row);
+        let Ok(Some((id, to))) = built else {
+            for column in &mut self.data_columns {
+                column.profile.observe_skipped(row.line, unwrap_code(row.cell(column.index)));
+            }
+            return built.map(|_| None);
         };
         let mut template_data = String::from("{");
         for (position, column) in self.data_columns.iter_mut().enumerate() {
