@@ -28,7 +28,10 @@ struct TempFolder(PathBuf);
 impl TempFolder {
     fn create(name: &str) -> std::io::Result<Self> {
         let folder = std::env::temp_dir().join(name);
-        std::fs::DirBuilder::new().mode(0o700).create(&folder)?;
+        std::fs::DirBuilder::new().mode(0o700).create(&folder).map_err(|error| {
+            let message = format!("cannot create {}: {error}; set TMPDIR to a writable folder", folder.display());
+            std::io::Error::new(error.kind(), message)
+        })?;
         Ok(Self(folder))
     }
 }

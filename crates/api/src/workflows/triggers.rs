@@ -74,6 +74,7 @@ pub(crate) async fn trigger(
 ///
 /// Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is required, those who
 /// have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like any other.
+/// `content` can have 128 KiB of JSON, including its attachments.
 #[utoipa::path(
     post,
     path = "/v1/topics/{topic}/notifications",
