@@ -23,6 +23,7 @@ use crate::problem::Problem;
 use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::{Api, SharedApi};
+use crate::workflows::triggers::require_workflow;
 
 request! {
     /// Needs exactly one of `notification`, `trigger`, `idempotency_key`, and `workflow` with `cancel_key`.
@@ -141,6 +142,7 @@ async fn withdraw_by_cancel_key(
 /// cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if the withdrawal
 /// covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a request that is
 /// accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+/// A `workflow` that never existed gets `404`.
 ///
 /// With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late or often it
 /// arrives, it leaves the runs and messages of triggers with a higher one.
@@ -159,15 +161,20 @@ pub(crate) async fn withdraw(
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<Json<Withdrawal>, Problem> {
+    // A tenant that has changed region has messages in both.
+    let policy = (api.deps.policy)();
+    let home = policy.regions.tenant_home(&auth.caller.tenant);
     let withdrawn = match api.parse_fields(request, NewWithdrawal::validate).await? {
         NewWithdrawal { workflow: Some(workflow), cancel_key: Some(cancel_key), sequence, .. } => {
+            if home.is_none() {
+                require_workflow(&api, &auth.caller.owner(), &workflow).await?;
+            }
             let request = CancelRequest { cancel_key, recipients: None, sequence };
             withdraw_by_cancel_key(&api, &attempt, &auth.caller.owner(), &workflow, request).await?
         }
         by_id => api.call_store("inbox", by_id.apply(&api, &api.deps.inboxes, &auth.caller)).await?,
     };
-    // A tenant that has changed region has messages in both.
-    let Some(home) = (api.deps.policy)().regions.tenant_home(&auth.caller.tenant) else {
+    let Some(home) = home else {
         return Ok(Json(withdrawn.into()));
     };
     let detail = format!(

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use belfry_core::ports::deliveries::Owner;
 use belfry_domain::workflow::{TEST_SUFFIX, TriggerId};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
@@ -195,6 +196,8 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
 ///
 /// With `sequence`, triggers that have one are selected by it instead of by their arrival. Every trigger that it
 /// cancels then loses its unsent messages.
+///
+/// A name that no workflow has ever had gets `404`.
 #[utoipa::path(
     post,
     path = "/v1/workflows/{name}/cancel",
@@ -226,6 +229,7 @@ pub(crate) async fn cancel(
         return Err(Problem::new(Code::Forbidden, "Your role can cancel only your own test runs."));
     }
     let owner = auth.caller.owner();
+    require_workflow(&api, &owner, &name).await?;
     let cancellations = &api.deps.workflows.cancellations;
     if cancellation.sequence.is_some() {
         api.call_store("cancel_workflow", cancellations.store_sequence(&owner, &name, &cancellation)).await?;
@@ -319,6 +323,12 @@ pub(crate) async fn read_data(
     let owner = auth.caller.owner();
     let text = api.call_store("get_trigger", api.deps.workflows.triggers.trigger_data(&owner, id)).await?;
     Ok(Json(TriggerData::new(text.ok_or_else(Problem::not_found)?)))
+}
+
+/// Refuses a name that never existed. The runs of a deleted workflow can still be stopped.
+pub(crate) async fn require_workflow(api: &Api, owner: &Owner, name: &str) -> Result<(), Problem> {
+    let exists = api.call_store("cancel_workflow", api.deps.workflows.has_ever_existed(owner, name)).await?;
+    exists.then_some(()).ok_or_else(unknown_workflow)
 }
 
 pub(super) fn unknown_workflow() -> Problem {

@@ -271,6 +271,21 @@ async fn each_route_needs_its_permission_and_other_owners_see_nothing() {
 }
 
 #[tokio::test]
+async fn a_cancellation_needs_a_workflow_that_exists_or_once_did() {
+    let app = delayed_mail_app().await;
+    let statuses = async |name: &str| {
+        let cancel =
+            post(&app, &format!("/v1/workflows/{name}/cancel"), &json!({"cancel_key": "k", "sequence": 1})).await;
+        let withdrawal = post(&app, "/v1/withdrawals", &json!({"workflow": name, "cancel_key": "k"})).await;
+        [cancel.status, withdrawal.status]
+    };
+    assert_eq!(statuses("shiping").await, [404, 404]);
+    assert_eq!(statuses("shipping").await, [200, 200]);
+    assert!(app.request(Method::DELETE, "/v1/workflows/shipping").send().await.status.is_success());
+    assert_eq!(statuses("shipping").await, [200, 200]);
+}
+
+#[tokio::test]
 async fn a_partial_trigger_skips_and_reports_invalid_profiles() {
     let app = delayed_mail_app().await;
     put_recipient(&app, "cat", (0..100).map(|index| (format!("a{index}"), "x")).collect()).await;
