@@ -39,6 +39,11 @@ fn a_folder_is_pushed_compared_and_pulled() {
     assert_eq!(fs::read(dir.join("copy/note/attachments/a.pdf")).unwrap(), [0, 159, 146, 150]);
     assert_templates_command(&["push", "--folder", "copy", "--publish"], 0, "unchanged");
 
+    fs::write(dir.join("git/note/sample.json"), r#"{"order": 7}"#).unwrap();
+    fs::write(dir.join("git/note/subject.txt"), "{{ ordr }}").unwrap();
+    assert_templates_command(&["push", "--folder", "git", "--publish"], 3, "Nothing was published");
+    assert_templates_command(&["diff", "--to", "copy"], 0, "no differences");
+
     fs::write(dir.join("copy/note/subject.txt"), "{{ a b }}").unwrap();
     assert_templates_command(&["push", "--folder", "copy", "--publish"], 2, "note/subject.txt:1:6: ");
     assert_templates_command(&["pull", "--folder", "copy"], 1, "add --force");

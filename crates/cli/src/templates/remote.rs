@@ -26,7 +26,7 @@ pub struct PushArgs {
     /// The templates folder; default: templates.path in the configuration
     #[arg(long, value_name = "FOLDER")]
     pub(super) folder: Option<PathBuf>,
-    /// Also make the versions live. Nothing is published unless every template compiles
+    /// Also make the versions live. Nothing is published if any template has an error
     #[arg(long)]
     publish: bool,
     #[command(flatten)]
@@ -114,14 +114,16 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
         let (path, body) = (format!("/v1/templates/{name}"), json!({ "files": files }).to_string());
         results.push(body_or_template_errors(name, client.retrying().put(&path, body).await?)?);
     }
+    let has_errors = results.iter().any(|result| result["lint"].as_array().into_iter().flatten().any(is_error));
+    let publishes = args.publish && !has_errors;
     for (name, result) in templates.keys().zip(&mut results) {
-        let body = json!({"version": result["version"], "dry_run": !args.publish}).to_string();
+        let body = json!({"version": result["version"], "dry_run": !publishes}).to_string();
         let path = format!("/v1/templates/{name}/publish");
         let publication = body_or_template_errors(name, client.retrying().post(&path, None, body).await?)?;
         let is_unchanged = publication["previous"] == result["version"];
         result["state"] = json!(if is_unchanged {
             "unchanged"
-        } else if args.publish {
+        } else if publishes {
             "published"
         } else {
             "draft"
@@ -134,16 +136,23 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
     match context.output.format {
         Format::Json => print_json(&json!({ "templates": results }))?,
         Format::Table if results.is_empty() => print(&format!("{} has no templates\n", folder.display()))?,
+        Format::Table if has_errors => print("Nothing was published. Fix the errors, and push again.\n")?,
         Format::Table => {}
     }
-    Ok(Exit::Ok)
+    Ok(if has_errors { Exit::Findings } else { Exit::Ok })
+}
+
+/// A template without a sample cannot be checked, but may well work.
+fn is_error(finding: &Value) -> bool {
+    finding["level"] == "error" && finding["rule"] != "missing_sample"
 }
 
 fn format_push_result(name: &str, result: &Value) -> String {
     let as_text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut output = format!("{name}  {}  {}\n", as_text(&result["version"]), as_text(&result["state"]));
     for finding in result["lint"].as_array().into_iter().flatten().filter(|finding| finding["level"] != "info") {
-        let [level, file, message] = ["level", "file", "message"].map(|field| as_text(&finding[field]));
+        let level = if is_error(finding) { "error" } else { "warning" };
+        let [file, message] = ["file", "message"].map(|field| as_text(&finding[field]));
         let line = if finding["line"] == 0 { String::new() } else { format!(":{}", finding["line"]) };
         output += &format!("  {level}: {file}{line}: {message}\n");
     }
