@@ -2914,6 +2914,7 @@ export interface paths {
          * Notify a topic's subscribers
          * @description Sends one notification to each subscriber, except `actor`, `exclude` and, unless the class is required, those who
          *     have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like any other.
+         *     `content` can have 128 KiB of JSON, including its attachments.
          */
         post: operations["notify_topic"];
         delete?: never;
@@ -3024,6 +3025,7 @@ export interface paths {
          *     cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if the withdrawal
          *     covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a request that is
          *     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+         *     A `workflow` that never existed gets `404`.
          *
          *     With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late or often it
          *     arrives, it leaves the runs and messages of triggers with a higher one.
@@ -3108,6 +3110,8 @@ export interface paths {
          *
          *     With `sequence`, triggers that have one are selected by it instead of by their arrival. Every trigger that it
          *     cancels then loses its unsent messages.
+         *
+         *     A name that no workflow has ever had gets `404`.
          */
         post: operations["cancel_workflow"];
         delete?: never;
@@ -5047,8 +5051,8 @@ export interface components {
         /** @description Someone who has no ID yet, and is left out of broadcasts to stored recipients. */
         GuestRecipient: {
             /**
-             * @description Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-             *     Numbers and booleans are stored and returned as text.
+             * @description Custom attributes, used to select broadcast audiences. At most 100 and 32 KiB, with names of 1 to 64
+             *     characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
              */
             attributes?: {
                 [key: string]: string | number | boolean | null;
@@ -5204,8 +5208,8 @@ export interface components {
         /** @description Changes to a profile. Omitted fields and attributes stay, and `null` removes one. */
         ImportedRecipient: {
             /**
-             * @description Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-             *     Numbers and booleans are stored and returned as text.
+             * @description Custom attributes, used to select broadcast audiences. At most 100 and 32 KiB, with names of 1 to 64
+             *     characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
              */
             attributes?: {
                 [key: string]: string | number | boolean | null;
@@ -5362,8 +5366,8 @@ export interface components {
         /** @description Changes to a profile. Omitted fields and attributes stay, and `null` removes one. */
         InlineRecipient: {
             /**
-             * @description Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-             *     Numbers and booleans are stored and returned as text.
+             * @description Custom attributes, used to select broadcast audiences. At most 100 and 32 KiB, with names of 1 to 64
+             *     characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
              */
             attributes?: {
                 [key: string]: string | number | boolean | null;
@@ -6654,8 +6658,8 @@ export interface components {
         /** @description A recipient's stored details, excluding devices. */
         Profile: {
             /**
-             * @description Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-             *     Numbers and booleans are stored and returned as text.
+             * @description Custom attributes, used to select broadcast audiences. At most 100 and 32 KiB, with names of 1 to 64
+             *     characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
              */
             attributes?: {
                 [key: string]: string | number | boolean;
@@ -6691,8 +6695,8 @@ export interface components {
         /** @description Changes to a profile. Omitted fields and attributes stay, and `null` removes one. */
         ProfilePatch: {
             /**
-             * @description Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-             *     Numbers and booleans are stored and returned as text.
+             * @description Custom attributes, used to select broadcast audiences. At most 100 and 32 KiB, with names of 1 to 64
+             *     characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
              */
             attributes?: {
                 [key: string]: string | number | boolean | null;

@@ -71,10 +71,10 @@ async fn each_item_of_an_import_has_its_own_sequence() {
 #[tokio::test]
 async fn removed_attributes_stay_removed_beyond_those_that_are_remembered_by_name() {
     let app = TestApp::new().await;
-    for number in 1..=25 {
+    for number in 1..=105 {
         write(&app, Method::PATCH, json!({"sequence": number * 10, "attributes": {number.to_string(): null}})).await;
     }
-    for number in [1, 25] {
+    for number in [1, 105] {
         let late = json!({"sequence": number * 10 - 1, "attributes": {number.to_string(): "x", "other": "x"}});
         let expected = if number == 1 { Value::Null } else { json!({"other": "x"}) };
         assert_eq!(write(&app, Method::PATCH, late).await["attributes"], expected);

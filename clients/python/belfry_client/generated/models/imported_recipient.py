@@ -23,8 +23,8 @@ class ImportedRecipient:
     Attributes:
         id (str): Your ID for the recipient.
         attributes (ImportedRecipientAttributesType0 | None | Unset): Custom attributes, used to select broadcast
-            audiences. At most 20, with names of 1 to 64 characters.
-            Numbers and booleans are stored and returned as text.
+            audiences. At most 100 and 32 KiB, with names of 1 to 64
+            characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
         avatar_url (None | str | Unset): The URL of the recipient's picture.
         devices (list[ImportedDevice] | Unset): Devices to add. One whose id or token is stored already is skipped, but
             sets the `app` and `push_type` of

@@ -11,8 +11,8 @@ T = TypeVar("T", bound="InlineRecipientAttributesType0")
 
 @_attrs_define
 class InlineRecipientAttributesType0:
-    """Custom attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-    Numbers and booleans are stored and returned as text.
+    """Custom attributes, used to select broadcast audiences. At most 100 and 32 KiB, with names of 1 to 64
+    characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
 
     """
 

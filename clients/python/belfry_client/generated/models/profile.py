@@ -19,9 +19,9 @@ class Profile:
     """A recipient's stored details, excluding devices.
 
     Attributes:
-        attributes (ProfileAttributes | Unset): Custom attributes, used to select broadcast audiences. At most 20, with
-            names of 1 to 64 characters.
-            Numbers and booleans are stored and returned as text.
+        attributes (ProfileAttributes | Unset): Custom attributes, used to select broadcast audiences. At most 100 and
+            32 KiB, with names of 1 to 64
+            characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
         avatar_url (str | Unset): The URL of the recipient's picture.
         email (str | Unset): `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
         locale (str | Unset): A language tag.

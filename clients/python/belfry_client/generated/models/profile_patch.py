@@ -20,8 +20,8 @@ class ProfilePatch:
 
     Attributes:
         attributes (None | ProfilePatchAttributesType0 | Unset): Custom attributes, used to select broadcast audiences.
-            At most 20, with names of 1 to 64 characters.
-            Numbers and booleans are stored and returned as text.
+            At most 100 and 32 KiB, with names of 1 to 64
+            characters and values of up to 2,000. Numbers and booleans are stored and returned as text.
         avatar_url (None | str | Unset): The URL of the recipient's picture.
         email (None | str | Unset): `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are
             accepted.

@@ -147,6 +147,7 @@ def sync_detailed(
     request that is
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
+    A `workflow` that never existed gets `404`.
 
     With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
     or often it
@@ -193,6 +194,7 @@ def sync(
     request that is
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
+    A `workflow` that never existed gets `404`.
 
     With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
     or often it
@@ -234,6 +236,7 @@ async def asyncio_detailed(
     request that is
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
+    A `workflow` that never existed gets `404`.
 
     With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
     or often it
@@ -278,6 +281,7 @@ async def asyncio(
     request that is
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
+    A `workflow` that never existed gets `404`.
 
     With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
     or often it

@@ -149,6 +149,7 @@ def sync_detailed(
     required, those who
     have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
     any other.
+    `content` can have 128 KiB of JSON, including its attachments.
 
     Args:
         topic (str):
@@ -194,6 +195,7 @@ def sync(
     required, those who
     have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
     any other.
+    `content` can have 128 KiB of JSON, including its attachments.
 
     Args:
         topic (str):
@@ -234,6 +236,7 @@ async def asyncio_detailed(
     required, those who
     have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
     any other.
+    `content` can have 128 KiB of JSON, including its attachments.
 
     Args:
         topic (str):
@@ -277,6 +280,7 @@ async def asyncio(
     required, those who
     have muted the topic. This is a trigger with a single `send` step, and is deduplicated and read like
     any other.
+    `content` can have 128 KiB of JSON, including its attachments.
 
     Args:
         topic (str):

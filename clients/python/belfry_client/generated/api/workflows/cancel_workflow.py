@@ -154,6 +154,8 @@ def sync_detailed(
     trigger that it
     cancels then loses its unsent messages.
 
+    A name that no workflow has ever had gets `404`.
+
     Args:
         name (str):
         idempotency_key (str | Unset):
@@ -202,6 +204,8 @@ def sync(
     trigger that it
     cancels then loses its unsent messages.
 
+    A name that no workflow has ever had gets `404`.
+
     Args:
         name (str):
         idempotency_key (str | Unset):
@@ -244,6 +248,8 @@ async def asyncio_detailed(
     With `sequence`, triggers that have one are selected by it instead of by their arrival. Every
     trigger that it
     cancels then loses its unsent messages.
+
+    A name that no workflow has ever had gets `404`.
 
     Args:
         name (str):
@@ -290,6 +296,8 @@ async def asyncio(
     With `sequence`, triggers that have one are selected by it instead of by their arrival. Every
     trigger that it
     cancels then loses its unsent messages.
+
+    A name that no workflow has ever had gets `404`.
 
     Args:
         name (str):
