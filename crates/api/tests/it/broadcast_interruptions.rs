@@ -58,7 +58,10 @@ async fn a_broadcast_that_was_ready_before_a_loss_waits_for_a_resume() {
     upload(&app, &path, CSV, &audience_csv(2)).await;
     let platform = &app.services.platform;
     platform.loss_gate.set_last_loss(Some(LastLoss::of_restore(platform.clock.now())));
-    assert_eq!(broadcast_action(&app, &path, "start").await.json()["why"], "restored");
+    for _ in 0..2 {
+        upload(&app, &path, CSV, &audience_csv(2)).await;
+        assert_eq!(broadcast_action(&app, &path, "start").await.json()["why"], "restored");
+    }
     assert_eq!(broadcast_action(&app, &path, "resume").await.json()["state"], "running");
 }
 

@@ -106,6 +106,10 @@ impl Broadcast {
         } else {
             updated.audience = Some(audience);
         }
+        if self.state == BroadcastState::Paused(super::HaltReason::Restored) {
+            // The new file's rows may have been sent too.
+            updated.state = self.state;
+        }
         Ok(updated)
     }
 

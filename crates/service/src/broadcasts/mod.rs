@@ -264,11 +264,6 @@ impl BroadcastService {
         command: BroadcastCommand,
     ) -> Result<Option<Result<Broadcast, BroadcastError>>, StoreError> {
         let apply = |broadcast: &Broadcast, now| {
-            // No worker may have paused it yet.
-            let is_before_loss = |at| self.platform.loss_gate.last_loss().is_some_and(|loss| loss.affects(at, now));
-            if command == BroadcastCommand::Start && broadcast.may_have_forgotten_run(is_before_loss) {
-                return Ok(broadcast.pause_for_restore());
-            }
             let mut updated = command.apply_to(broadcast, now)?;
             if updated.state == BroadcastState::Running && broadcast.state != BroadcastState::Running {
                 if broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now) {
@@ -298,6 +293,15 @@ impl BroadcastService {
         for _ in 0..MAX_CAS_ATTEMPTS {
             let pin = self.platform.loss_gate.pin_servers();
             let Some(current) = self.store.get_broadcast(owner, id).await? else { return Ok(None) };
+            // A change would hide from the workers that it is from before a loss.
+            let last_loss = self.platform.loss_gate.last_loss();
+            if current.may_have_forgotten_run(|at| last_loss.is_some_and(|loss| loss.affects(at, self.now()))) {
+                let paused = current.pause_for_restore();
+                if self.store.write_broadcast(&paused).await? {
+                    self.emit_state_event(&paused);
+                }
+                continue;
+            }
             let updated = match transition(&current, self.now()) {
                 Ok(updated) => updated,
                 Err(refusal) => return Ok(Some(Err(refusal))),
