@@ -66,7 +66,7 @@ fn a_workflow_is_pushed_shown_and_deleted_and_the_folder_is_reloaded() {
     let explanation = run(dir, &["explain", output.stdout.split_whitespace().next().unwrap()], &[]);
     assert!(explanation.stdout.contains("Sequence: -2.\nSuperseded:"), "{explanation:?}");
     let output = run_workflows(dir, &["cancel", "shiping", "order-7", "--sequence", "1"]);
-    assert_eq!(output.stdout, "Nothing was cancelled: no workflow is named shiping.\n");
+    assert!(output.code != 0 && output.stderr.contains("No workflow has this name"), "{output:?}");
     let output = run_workflows(dir, &["triggers", "shipping", "--cancel-key", "order-7"]);
     assert!(output.stdout.starts_with("No triggers"), "{output:?}");
     assert!(run_workflows(dir, &["delete", "shipping"]).stdout.starts_with("shipping deleted"));

@@ -136,7 +136,7 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
     match context.output.format {
         Format::Json => print_json(&json!({ "templates": results }))?,
         Format::Table if results.is_empty() => print(&format!("{} has no templates\n", folder.display()))?,
-        Format::Table if has_errors => print("Nothing was published. Fix the errors, and push again.\n")?,
+        Format::Table if has_errors => print("Nothing was published, and the changes are drafts. Fix the errors.\n")?,
         Format::Table => {}
     }
     Ok(if has_errors { Exit::Findings } else { Exit::Ok })

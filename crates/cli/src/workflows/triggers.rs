@@ -299,12 +299,7 @@ pub async fn cancel(context: &CommandContext, client: &Client, args: &CancelArgs
     }
     let path = format!("{}/cancel", workflow_path(&args.name)?);
     let response = client.post(&path, None, body.to_string()).await?.error_for_status_with_flags(&flag_for_pointer)?;
-    // The server stores a sequence under any name, so a mistyped one would look like a success.
-    let is_unknown_workflow = args.sequence.is_some()
-        && response.body["triggers"] == 0
-        && client.get(&workflow_path(&args.name)?).await.is_ok_and(|workflow| workflow.status.as_u16() == 404);
     response.print(context, "a cancellation", |counts: &WorkflowCancellation| match args.sequence {
-        _ if is_unknown_workflow => format!("Nothing was cancelled: no workflow is named {}.\n", args.name),
         Some(sequence) if counts.triggers == 0 => {
             format!("No trigger matched. One that arrives later with a sequence up to {sequence} sends nothing.\n")
         }
@@ -314,7 +309,7 @@ pub async fn cancel(context: &CommandContext, client: &Client, args: &CancelArgs
 
 fn describe_cancellation(counts: &WorkflowCancellation) -> String {
     if counts.triggers == 0 {
-        return "Nothing was cancelled: the workflow is unknown, or none of its triggers has this cancel key.\n".into();
+        return "Nothing was cancelled: none of the workflow's triggers has this cancel key.\n".into();
     }
     let mut text = format!(
         "{} matched: {} cancelled, {} removed from open batches.\n",
