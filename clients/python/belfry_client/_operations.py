@@ -223,9 +223,7 @@ def unmute_topic(recipient: Id, topic: str, *, key: Id | None = None) -> Call[No
 # Recipients and devices
 
 
-def put_recipient(
-    id: Id, *, key: Id | None = None, **profile: Unpack[params.Profile]
-) -> Call[models.StoredRecipient]:
+def put_recipient(id: Id, *, key: Id | None = None, **profile: Unpack[params.Profile]) -> Call[models.StoredRecipient]:
     """Creates a recipient or replaces the whole profile. Registered devices are kept."""
     url = path("/v1/recipients/{id}", id=id)
     return Call("PUT", url, json_as(models.StoredRecipient.from_dict), json_body(profile), key=key)

@@ -75,7 +75,8 @@ class HelperTests:
         self.assertEqual(result(belfry.subscribe(str(person), [person])), 1)
 
         plan = Enum("Plan", {"PRO": "pro"}).PRO
-        orders = {"19.90": Decimal("19.90"), "100": Decimal("1E+2"), "pro": plan, "08:30:00": time(8, 30), str(person): person}
+        orders = {"19.90": Decimal("19.90"), "100": Decimal("1E+2"), "pro": plan, "08:30:00": time(8, 30)}
+        orders[str(person)] = person
         shipped = {"class": "receipt", "recipient": person, "template": "order_shipped"}
         mailbox = belfry.mailbox(self.email)
         for text, order in orders.items():

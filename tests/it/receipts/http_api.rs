@@ -119,7 +119,7 @@ fn content_is_refused_at_accept_if_any_provider_on_its_route_cannot_send_it() {
     let request_with_executable = |class| {
         let mut request = email_request(class, "ann@example.com");
         request["content"]["attachments"] =
-            json!([{"filename": "setup.exe", "content_type": "application/octet-stream", "base64": "aGVsbG8="}]);
+            json!([{"filename": "setup.bin", "content_type": "application/octet-stream", "base64": "aGVsbG8="}]);
         request
     };
     let (status, problem) =

@@ -29,7 +29,8 @@ fn the_request_matches_twilios_own_library() {
     let script = "import sys; from twilio.rest import Client\n\
                 url, account, token, to, sender, text, callback = sys.argv[1:]\n\
                 client = Client(account, token); client.api.base_url = url\n\
-                client.messages.create(to=to, from_=sender, body=text, status_callback=callback, validity_period=36000)";
+                client.messages.create(to=to, from_=sender, body=text, status_callback=callback, validity_period=36000,\
+                message_intent='notifications')";
     let mut library_process = python(script)
         .args([
             &app.twilio.url,
