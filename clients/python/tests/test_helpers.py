@@ -77,7 +77,7 @@ class HelperTests:
         plan = Enum("Plan", {"PRO": "pro"}).PRO
         orders = {"19.90": Decimal("19.90"), "100": Decimal("1E+2"), "pro": plan, "08:30:00": time(8, 30)}
         orders[str(person)] = person
-        shipped = {"class": "receipt", "recipient": person, "template": "order_shipped"}
+        shipped = {"class": "receipt", "to": {"recipient": person}, "template": "order_shipped"}
         mailbox = belfry.mailbox(self.email)
         for text, order in orders.items():
             result(belfry.send_batch([(uuid4(), {**shipped, "data": {"order": order}})]))
