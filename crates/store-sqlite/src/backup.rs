@@ -1,4 +1,4 @@
-//! Backs up a database file, and puts a backup in its place.
+//! Backs up a database file, checks it, and puts a backup in its place.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
@@ -49,13 +49,32 @@ pub fn write_private(path: &Path, content: &mut dyn Read) -> io::Result<()> {
     io::copy(content, &mut file).and_then(|_| file.sync_all()).inspect_err(|_| drop(fs::remove_file(path)))
 }
 
-/// Returns a consistent copy of the database, in a file without a name. A server may be running.
+/// A consistent copy of a database.
+pub struct Backup {
+    /// It has no name.
+    pub file: File,
+    /// The result of [`check_integrity`]. A damaged copy is kept, because it may be the only one.
+    pub integrity: io::Result<()>,
+}
+
+/// Copies the database. A server may be running.
 ///
 /// # Errors
 /// The database cannot be read, or its disk has no room for the copy.
-pub fn back_up(database: &Path, now: UnixMs) -> io::Result<File> {
+pub fn back_up(database: &Path, now: UnixMs) -> io::Result<Backup> {
     let staged = Staged::copy_of(database, path_with_suffix(database, &format!(".backup-{}", now.0)))?;
-    File::open(&staged.0)
+    let integrity = check_integrity(&staged.0);
+    Ok(Backup { file: File::open(&staged.0)?, integrity })
+}
+
+/// Reads every page of the database. A server may be running.
+///
+/// # Errors
+/// The first damage that was found, or why the file cannot be read.
+pub fn check_integrity(database: &Path) -> io::Result<()> {
+    let conn = Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(io::Error::other)?;
+    let result: String = conn.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(io::Error::other)?;
+    if result == "ok" { Ok(()) } else { Err(io::Error::other(result.replace('\n', " "))) }
 }
 
 /// The copies beside a database: the backup from before its format was raised, and the databases that restores replaced.
@@ -143,7 +162,7 @@ pub fn restore(database: &Path, backup: Option<&Path>, now: UnixMs) -> io::Resul
         }
         None => write_private(&staged.0, &mut io::stdin())?,
     }
-    check(&staged.0)?;
+    prepare_for_restore(&staged.0)?;
     let folder = open_folder(database)?;
     // The marker is durable first, so that no node starts on the backup without it.
     File::create(restore_marker(database))?;
@@ -163,16 +182,17 @@ pub fn restore(database: &Path, backup: Option<&Path>, now: UnixMs) -> io::Resul
     Ok(replaced)
 }
 
-/// Also moves the WAL's writes into the file.
-fn check(path: &Path) -> io::Result<()> {
+/// Checks the copy of a backup, rebuilds its indexes if that repairs it, and moves the WAL's writes into the file.
+fn prepare_for_restore(path: &Path) -> io::Result<()> {
     if path.metadata()?.len() == 0 {
         return Err(io::Error::other("the backup is empty"));
     }
     let conn = Connection::open(path).map_err(io::Error::other)?;
     schema::prepare_file(&conn, "the backup").map_err(io::Error::other)?;
-    let result: String = conn.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(io::Error::other)?;
-    if result != "ok" {
-        return Err(io::Error::other(format!("the backup is damaged: {result}")));
+    if let Err(damage) = check_integrity(path)
+        && (conn.execute_batch("REINDEX").is_err() || check_integrity(path).is_err())
+    {
+        return Err(io::Error::other(format!("the backup is damaged: {damage}")));
     }
     conn.close().map_err(|(_, error)| io::Error::other(error))
 }

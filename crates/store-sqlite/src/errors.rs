@@ -16,7 +16,12 @@ pub enum DbError {
     WriteRefused(Unavailability),
     #[error("the store contains unreadable data: {0}")]
     Corrupt(Corruption),
+    /// SQLite has found the file itself malformed.
+    #[error("the store contains unreadable data: {DAMAGED_FILE}")]
+    Damaged,
 }
+
+const DAMAGED_FILE: &str = "the database file is damaged; see docs/restore.md";
 
 impl From<StoreError> for DbError {
     fn from(error: StoreError) -> Self {
@@ -32,6 +37,7 @@ impl From<DbError> for StoreError {
         match error {
             DbError::Unavailable(cause) | DbError::WriteRefused(cause) => Self::Unavailable(cause),
             DbError::Corrupt(what) => Self::Corrupt(what),
+            DbError::Damaged => Self::Corrupt(DAMAGED_FILE.into()),
         }
     }
 }
@@ -40,7 +46,7 @@ impl From<Error> for DbError {
     fn from(error: Error) -> Self {
         match error {
             Error::SqliteFailure(failure, _) => match failure.code {
-                ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase => Self::Corrupt("the database file".into()),
+                ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase => Self::Damaged,
                 ErrorCode::DiskFull => Self::WriteRefused("the disk is full".into()),
                 // SQLite reports an exceeded quota or file size limit as an I/O error.
                 ErrorCode::SystemIoFailure => {

@@ -43,10 +43,11 @@ impl Executor {
         }
     }
 
-    /// Checks that writes of a realistic size succeed, if the file system has refused one since the last such check.
-    pub async fn check_free_space(&self) -> StoreResult<()> {
+    /// Fails if any operation has found the file damaged. If the file system has refused a write since the last check,
+    /// also checks that one of a realistic size succeeds.
+    pub async fn check_file(&self) -> StoreResult<()> {
         match self {
-            Self::Threaded(executor) => executor.check_free_space().await,
+            Self::Threaded(executor) => executor.check_file().await,
             Self::Inline(_) => Ok(()),
         }
     }

@@ -9,8 +9,8 @@
 use std::path::Path;
 
 use crate::errors::DbError;
-use rusqlite::Connection;
 use rusqlite::config::DbConfig;
+use rusqlite::{Connection, ErrorCode};
 use thiserror::Error;
 
 use crate::tables::{COMPATIBLE_INDEXES, COMPATIBLE_TABLES, FULL_SCHEMA};
@@ -41,6 +41,11 @@ pub enum OpenError {
     Foreign(String),
     #[error("{0} is empty: restore the database, or move this file aside to start with a new one")]
     Empty(String),
+    #[error(
+        "{0} is malformed. If it was copied over another database, that one's -wal and -shm files are the cause; see \
+         docs/restore.md"
+    )]
+    Damaged(String),
     #[error("cannot open {path}: {reason}")]
     Io { path: String, reason: String },
 }
@@ -87,7 +92,10 @@ pub fn create_file(path: &Path) -> Result<(), OpenError> {
 /// # Errors
 /// [`OpenError`] if this version may not write to the file.
 pub fn prepare_file(conn: &Connection, path: &str) -> Result<(), OpenError> {
-    let io_error = |error: rusqlite::Error| OpenError::Io { path: path.into(), reason: error.to_string() };
+    let io_error = |error: rusqlite::Error| match error.sqlite_error_code() {
+        Some(ErrorCode::DatabaseCorrupt) => OpenError::Damaged(path.into()),
+        _ => OpenError::Io { path: path.into(), reason: error.to_string() },
+    };
     let stored_version: i64 = conn.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(io_error)?;
     let application_id: i64 = conn.pragma_query_value(None, "application_id", |row| row.get(0)).map_err(io_error)?;
     let schema_object_count: i64 =

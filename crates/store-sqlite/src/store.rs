@@ -238,7 +238,7 @@ impl DeliveryStore for SqliteStore {
     }
 
     async fn probe(&self) -> StoreResult<Vec<String>> {
-        self.executor.check_free_space().await?;
+        self.executor.check_file().await?;
         self.executor.write(OnDisk, |db, now| db.probe(now)).await?;
         // This store is either fully available or not at all, so there are no partial failures to list.
         Ok(Vec::new())

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -42,6 +42,8 @@ pub struct ThreadedExecutor {
     pub clock: Arc<dyn Clock>,
     /// Number of writes that the file system has refused since free space was last confirmed.
     refused_write_count: AtomicU64,
+    /// Whether any operation has met a damaged page. The probe's own pages may well be intact.
+    is_damaged: AtomicBool,
     /// Closes once every thread has exited.
     threads_exited: tokio::sync::Mutex<mpsc::Receiver<()>>,
 }
@@ -87,6 +89,7 @@ impl ThreadedExecutor {
             due_signal,
             clock,
             refused_write_count: AtomicU64::new(0),
+            is_damaged: AtomicBool::new(false),
             threads_exited: tokio::sync::Mutex::new(threads_exited),
         })
     }
@@ -108,11 +111,7 @@ impl ThreadedExecutor {
         self.write_tx
             .try_send(writer::WriterCommand::Run(Box::new(WriteJob::new(ack_mode, operation, reply))))
             .map_err(enqueue_error)?;
-        let result = await_reply_with_timeout(reply_rx).await;
-        if matches!(result, Err(DbError::WriteRefused(_))) {
-            self.refused_write_count.fetch_add(1, Ordering::SeqCst);
-        }
-        Ok(result?)
+        Ok(await_reply_with_timeout(reply_rx).await.inspect_err(|error| self.record_error(error))?)
     }
 
     pub async fn read<T, F>(&self, operation: F) -> StoreResult<T>
@@ -124,10 +123,23 @@ impl ThreadedExecutor {
         self.read_tx
             .try_send(reader::ReaderCommand::Run(Box::new(ReadJob { query: operation, reply })))
             .map_err(enqueue_error)?;
-        Ok(await_reply_with_timeout(reply_rx).await?)
+        Ok(await_reply_with_timeout(reply_rx).await.inspect_err(|error| self.record_error(error))?)
     }
 
-    pub async fn check_free_space(&self) -> StoreResult<()> {
+    fn record_error(&self, error: &DbError) {
+        match error {
+            DbError::WriteRefused(_) => {
+                self.refused_write_count.fetch_add(1, Ordering::SeqCst);
+            }
+            DbError::Damaged => self.is_damaged.store(true, Ordering::SeqCst),
+            DbError::Unavailable(_) | DbError::Corrupt(_) => {}
+        }
+    }
+
+    pub async fn check_file(&self) -> StoreResult<()> {
+        if self.is_damaged.load(Ordering::SeqCst) {
+            return Err(DbError::Damaged.into());
+        }
         let refused_count = self.refused_write_count.load(Ordering::SeqCst);
         if refused_count == 0 {
             return Ok(());

@@ -111,6 +111,7 @@ pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
             store::check_store(&config, open_result, &mut checks).await;
         }
     }
+    checks.extend(store::check_sqlite_file(&config));
     checks.extend(history_check);
     checks.extend(encryption_check);
     checks.extend(keys_check);

@@ -2,12 +2,13 @@
 
 use belfry_core::ports::markers::Markers;
 use belfry_core::store_format::StoreFormat;
+use belfry_store_sqlite::backup::check_integrity;
 
 use super::host::check_creatable;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
 use crate::app::probe::OpenStoreError;
 use crate::app::{StoreNotInitializedError, Stores};
-use crate::config::Config;
+use crate::config::{Config, StoreKind};
 
 pub(super) async fn check_store(
     config: &Config,
@@ -68,6 +69,15 @@ pub(super) async fn check_store(
     checks.extend(memory::check_memory(config, &stores).await);
     checks.extend(history::check_moved_records(config, &stores).await);
     stores.close().await;
+}
+
+/// Reports damage anywhere in the file. The store's own probe reads only a few pages.
+pub(super) fn check_sqlite_file(config: &Config) -> Option<CheckResult> {
+    let path =
+        Some(&config.store.sqlite.path).filter(|path| config.store.kind == StoreKind::Sqlite && path.exists())?;
+    let error = check_integrity(path).err()?;
+    let message = format!("{} is damaged or unreadable: {error}; see docs/restore.md", path.display());
+    Some(CheckResult::new("store file", CheckVerdict::Finding, message))
 }
 
 async fn check_format(config: &Config, stores: &Stores) -> Vec<CheckResult> {

@@ -8,7 +8,7 @@ use belfry_cli::exit::{CommandError, Exit};
 use belfry_cli::terminal::{Format, print, print_json};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::system::SystemClock;
-use belfry_store_sqlite::backup;
+use belfry_store_sqlite::backup::{self, Backup};
 use clap::Args;
 use serde_json::json;
 
@@ -45,13 +45,18 @@ pub fn back_up(context: &ServerContext, args: &FileArgs) -> anyhow::Result<Exit>
     let config = context.load_config()?;
     let database = database_path(&config)?;
     let target = args.path(io::stdout().is_terminal())?;
-    let mut copy = backup::back_up(database, SystemClock.now())
+    let Backup { mut file, integrity } = backup::back_up(database, SystemClock.now())
         .with_context(|| format!("cannot back up {}", database.display()))?;
-    let Some(target) = target else {
-        io::copy(&mut copy, &mut io::stdout()).and_then(|_| io::stdout().flush()).context("cannot write the backup")?;
-        return Ok(Exit::Ok);
-    };
-    backup::write_private(target, &mut copy).with_context(|| format!("cannot create {}", target.display()))?;
+    match target {
+        Some(target) => {
+            backup::write_private(target, &mut file).with_context(|| format!("cannot create {}", target.display()))?;
+        }
+        None => io::copy(&mut file, &mut io::stdout())
+            .and_then(|_| io::stdout().flush())
+            .context("cannot write the backup")?,
+    }
+    integrity.context("the backup was written, but it is damaged, so keep the earlier ones and see docs/restore.md")?;
+    let Some(target) = target else { return Ok(Exit::Ok) };
     match context.output.format {
         Format::Json => print_json(&json!({"file": target.to_string_lossy()}))?,
         Format::Table => print(&format!("Backed up {} to {}.\n", database.display(), target.display()))?,

@@ -1,6 +1,7 @@
 //! `store backup` and `store restore`.
 
 use std::fs::{self, File};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::Duration;
 
@@ -120,4 +121,63 @@ fn an_unusable_backup_changes_nothing_and_a_copied_folder_keeps_its_last_writes(
     fs::rename(dir.join(".belfry/api-key"), dir.join("var/lib/api-key")).unwrap();
     let _server = ServerProcess::start(dir, &["--port", "0"], &recipe);
     assert!(run(dir, &["status", &id], &recipe).stdout.contains(&id));
+}
+
+/// Lets `damage` change the fullest leaf page of an index.
+fn damage_index(dir: &Path, index: &str, damage: impl FnOnce(&mut [u8])) {
+    let path = dir.join(".belfry/belfry.db");
+    let conn = rusqlite::Connection::open(&path).unwrap();
+    let query = "SELECT pgoffset, pgsize FROM dbstat WHERE name = ?1 AND pagetype = 'leaf' ORDER BY ncell DESC";
+    let (offset, size): (u32, u32) = conn.query_row(query, [index], |row| Ok((row.get(0)?, row.get(1)?))).unwrap();
+    conn.close().unwrap();
+    let file = File::options().read(true).write(true).open(path).unwrap();
+    let mut page = vec![0; size as usize];
+    file.read_exact_at(&mut page, offset.into()).unwrap();
+    damage(&mut page);
+    file.write_all_at(&page, offset.into()).unwrap();
+}
+
+#[test]
+fn a_damaged_index_fails_the_backup_and_the_doctor_and_a_restore_rebuilds_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let server = start(dir);
+    let ids = ["1", "2", "3"].map(|key| send(dir, "receipt", &["--key", key]));
+    stop_and_read_log(server);
+    let is_reported = || run(dir, &["doctor", "--output", "json"], &[]).stdout.contains("is damaged");
+    assert!(!is_reported());
+
+    // This byte counts the page's entries.
+    damage_index(dir, "notification_ids", |page| page[4] -= 1);
+
+    assert!(is_reported());
+    let output = run(dir, &["store", "backup", "b.db"], &[]);
+    assert!(output.code == 1 && output.stderr.contains("it is damaged"), "{output:?}");
+    run_json(dir, &["store", "restore", "b.db"]);
+    assert!(!is_reported());
+    let _server = start(dir);
+    for id in ids {
+        assert_eq!(run_json(dir, &["status", &id])["id"], id.as_str());
+    }
+}
+
+fn readiness(server: &ServerProcess) -> (u16, String) {
+    belfry_core::tls::crypto_provider().install_default().ok();
+    let client = reqwest::blocking::Client::builder().no_proxy().build().unwrap();
+    let response = client.get(server.url() + "/readyz?verbose").send().unwrap();
+    (response.status().as_u16(), response.text().unwrap())
+}
+
+#[test]
+fn a_server_that_has_met_a_damaged_page_is_not_ready() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    stop_and_read_log(start(dir));
+    damage_index(dir, "notification_ids", |page| page.fill(0));
+    let server = start(dir);
+
+    assert_ne!(run(dir, &["status", &format!("ntf_{}", "0".repeat(24))], &[]).code, 0);
+
+    let (status, checks) = readiness(&server);
+    assert!(status == 503 && checks.contains("the database file is damaged"), "{checks}");
 }
