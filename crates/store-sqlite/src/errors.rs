@@ -50,7 +50,8 @@ impl From<Error> for DbError {
                 ErrorCode::DiskFull => Self::WriteRefused("the disk is full".into()),
                 // SQLite reports an exceeded quota or file size limit as an I/O error.
                 ErrorCode::SystemIoFailure => {
-                    Self::WriteRefused(format!("SQLite: SystemIoFailure ({})", failure.extended_code).into())
+                    let advice = "check the disk, its quota and the limit on file sizes";
+                    Self::WriteRefused(format!("SQLite I/O error {}; {advice}", failure.extended_code).into())
                 }
                 code => Self::Unavailable(format!("SQLite: {code:?} ({})", failure.extended_code).into()),
             },

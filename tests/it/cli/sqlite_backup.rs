@@ -1,4 +1,4 @@
-//! `store backup` and `store restore`.
+//! `store backup` and `store restore`, and faults of the database file.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use belfry_test_support::wait::wait_until;
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
 
 use super::restored::{run_json, send, stop_and_read_log};
@@ -180,4 +181,18 @@ fn a_server_that_has_met_a_damaged_page_is_not_ready() {
 
     let (status, checks) = readiness(&server);
     assert!(status == 503 && checks.contains("the database file is damaged"), "{checks}");
+}
+
+#[test]
+fn a_server_outlasts_a_limit_on_file_sizes() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(dir.path());
+    let pid = Pid::from_raw(server.id().cast_signed());
+
+    let usual = prlimit(pid, Resource::Fsize, Rlimit { current: Some(1), maximum: None }).unwrap();
+
+    let (status, checks) = readiness(&server);
+    assert!(status == 503 && checks.contains("the limit on file sizes"), "{checks}");
+    prlimit(pid, Resource::Fsize, usual).unwrap();
+    wait_until("the server is ready", Duration::from_secs(30), || (readiness(&server).0 == 200).then_some(()));
 }
