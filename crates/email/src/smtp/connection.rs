@@ -34,7 +34,7 @@ const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct SmtpError {
     pub phase: SmtpPhase,
     pub result: SmtpStepResult,
-    /// The underlying network, DNS or TLS error text, for `doctor`.
+    /// The underlying network, DNS or TLS error text.
     pub detail: Option<String>,
 }
 

@@ -285,6 +285,11 @@ impl Provider for SmtpProvider {
         let mut login = self.login.latest();
         let (phase, result) = match self.deliver(&mail, call, &mut login).await {
             Ok(reply) => (SmtpPhase::Dot, SmtpStepResult::Reply(reply)),
+            // The cause can be on this side, such as too many open files.
+            Err(SessionError::Smtp(SmtpError { phase: SmtpPhase::Connect, detail: Some(detail), .. })) => {
+                let reason = Reason::with_detail(ReasonCode::Unreachable, detail);
+                return Outcome::NotAccepted { retry_after: None, reason };
+            }
             Err(SessionError::Smtp(SmtpError { phase, result, .. })) => (phase, result),
             Err(SessionError::Token(error)) => return error.outcome,
         };

@@ -264,6 +264,7 @@ async fn a_closed_port_is_unreachable() {
         send(&SmtpProvider::new(&smtp_config(&format!("smtp://{address}"))).unwrap(), &outgoing_email(plain_email()))
             .await;
     assert_eq!((outcome.kind(), reason_code(&outcome)), (OutcomeKind::NotAccepted, ReasonCode::Unreachable));
+    assert!(outcome.reason().detail.as_ref().unwrap().starts_with("Connection refused"), "{outcome:?}");
 }
 
 fn config_with_tls(stub: &SmtpStub, tls: &StubTls, scheme: &str) -> SmtpConfig {
