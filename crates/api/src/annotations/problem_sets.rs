@@ -138,8 +138,12 @@ problem_set! {
     ReencryptProblems = COMMON_CODES, BODY_CODES, [Code::InvalidState]
 }
 problem_set! {
-    /// Problems of the health and metrics endpoints.
+    /// Problems of the health endpoints.
     OpsProblems = [Code::BadParameter]
+}
+problem_set! {
+    /// Problems of `GET /metrics`.
+    MetricsProblems = COMMON_CODES
 }
 problem_set! {
     /// Problems of cancelling a notification.

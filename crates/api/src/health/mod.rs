@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use axum::Json;
-use axum::extract::State;
-use axum::http::{StatusCode, Uri, header};
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use belfry_core::history_mark::HistoryMark;
 use belfry_core::history_status::HistoryStatus;
@@ -19,7 +19,9 @@ use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::annotations::OpsProblems;
+use crate::annotations::{MetricsProblems, OpsProblems};
+use crate::problem::{Code, Problem};
+use crate::request::auth::{self, CanRead};
 use crate::state::SharedApi;
 use crate::state::hold_cache::current_hold_time;
 
@@ -240,15 +242,26 @@ fn circuit_check(circuit: &OpenCircuit) -> Check {
 
 /// Get metrics
 ///
-/// In OpenMetrics text format. Label values come from fixed sets only.
+/// In OpenMetrics text format. Label values come from fixed sets only. A request that came through a proxy, as
+/// `X-Forwarded-For` or `Forwarded` shows, needs a key of the tenant `default` with the `read` permission.
 #[utoipa::path(get, path = "/metrics", tag = "operations", operation_id = "metrics",
     responses(
         (status = 200, description = "All metrics.", body = String, content_type = "application/openmetrics-text"),
-        OpsProblems
-    )
+        MetricsProblems
+    ),
+    security((), ("key" = []))
 )]
-pub async fn metrics(State(api): State<SharedApi>) -> Response {
-    metrics_response((api.deps.render_metrics)())
+pub async fn metrics(State(api): State<SharedApi>, request: Request) -> Result<Response, Problem> {
+    let (mut parts, _) = request.into_parts();
+    if is_forwarded(&parts.headers) && auth::with::<CanRead>(&mut parts, &api).await?.tenant != "default" {
+        return Err(Problem::new(Code::Forbidden, "Metrics cover all tenants, so they need a key of `default`."));
+    }
+    Ok(metrics_response((api.deps.render_metrics)()))
+}
+
+/// A proxy may be open to the internet, whereas Prometheus connects to each node directly.
+pub(super) fn is_forwarded(headers: &HeaderMap) -> bool {
+    headers.contains_key("x-forwarded-for") || headers.contains_key(header::FORWARDED)
 }
 
 pub(super) fn metrics_response(text: String) -> Response {

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
@@ -66,7 +66,11 @@ async fn readyz(State(deps): State<Arc<StartupDeps>>) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, Json(readiness)).into_response()
 }
 
-async fn metrics(State(deps): State<Arc<StartupDeps>>) -> Response {
+async fn metrics(State(deps): State<Arc<StartupDeps>>, headers: HeaderMap) -> Response {
+    // No key can be checked without the store.
+    if health::is_forwarded(&headers) {
+        return store_unavailable_problem().await.into_response();
+    }
     health::metrics_response((deps.metrics)())
 }
 

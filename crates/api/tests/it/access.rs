@@ -122,3 +122,22 @@ async fn responses_are_counted_by_route_template() {
     assert_eq!(app.get("/v1/notifications?state=queued&colour=red").await.error_pointers(), ["/query/colour"]);
     assert_eq!(json!(app.get("/metrics").await.text), "# EOF\n");
 }
+
+#[tokio::test]
+async fn metrics_need_a_key_of_the_default_tenant_only_through_a_proxy() {
+    let app = TestApp::new().await;
+    let scrape = || app.anonymous_request(Method::GET, "/metrics");
+    assert_eq!(scrape().send().await.status, 200);
+    for (name, value) in [("x-forwarded-for", "192.0.2.1"), ("forwarded", "for=192.0.2.1")] {
+        assert_eq!(scrape().header(name, value).send().await.status, 401);
+        for (tenant, permission, status) in [
+            ("default", KeyPermission::Read, 200),
+            ("default", KeyPermission::Send, 403),
+            ("acme", KeyPermission::Read, 403),
+        ] {
+            let bearer = format!("Bearer {}", app.create_api_key(tenant, "live", "main", &[permission]).await);
+            let response = scrape().header(name, value).header("authorization", &bearer).send().await;
+            assert_eq!(response.status, status, "{tenant} {permission:?}");
+        }
+    }
+}
