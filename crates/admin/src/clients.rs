@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
@@ -33,14 +34,34 @@ impl ClientAddress {
 
 /// The reverse proxies whose `X-Forwarded-For` header is trusted.
 #[derive(Clone, Debug, Default)]
-pub struct TrustedProxies(Vec<IpNet>);
+pub struct TrustedProxies {
+    networks: Vec<IpNet>,
+    has_reported_unlisted: Arc<AtomicBool>,
+}
 
 impl TrustedProxies {
     /// Parses addresses and networks in CIDR notation. Returns `None` if an entry is neither.
     #[must_use]
     pub fn parse(entries: &[String]) -> Option<Self> {
         let parse = |text: &String| text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok();
-        entries.iter().map(parse).collect::<Option<_>>().map(Self)
+        Some(Self { networks: entries.iter().map(parse).collect::<Option<_>>()?, ..Self::default() })
+    }
+
+    /// Whether `peer`, which has sent `X-Forwarded-For`, is the first to look like a proxy that the operator forgot.
+    #[must_use]
+    pub fn is_first_unlisted(&self, peer: IpAddr) -> bool {
+        let peer = peer.to_canonical();
+        let is_private = match peer {
+            IpAddr::V4(address) => address.is_private(),
+            IpAddr::V6(address) => address.is_unique_local(),
+        };
+        (is_private || peer.is_loopback())
+            && !self.contains(peer)
+            && !self.has_reported_unlisted.swap(true, Ordering::Relaxed)
+    }
+
+    fn contains(&self, address: IpAddr) -> bool {
+        self.networks.iter().any(|network| network.contains(&address))
     }
 
     /// Returns the last address on the request's path that is not a trusted proxy. Entries before it in
@@ -51,9 +72,7 @@ impl TrustedProxies {
         for entry in forwarded_for.rsplit(',').map(str::trim) {
             let address = entry.parse::<IpAddr>().or_else(|_| entry.parse::<SocketAddr>().map(|socket| socket.ip()));
             match address {
-                Ok(address) if self.0.iter().any(|network| network.contains(&client)) => {
-                    client = address.to_canonical()
-                }
+                Ok(address) if self.contains(client) => client = address.to_canonical(),
                 _ => break,
             }
         }
@@ -137,6 +156,13 @@ mod tests {
             assert_eq!(proxies.client_address(peer.parse().unwrap(), forwarded_for).0.to_string(), expected);
         }
         assert!(TrustedProxies::parse(&["proxy.example.com".into()]).is_none());
+    }
+
+    #[test]
+    fn only_the_first_unlisted_private_address_is_reported() {
+        let proxies = TrustedProxies::parse(&["10.0.0.1".into()]).unwrap();
+        let peers = ["10.0.0.1", "192.0.2.1", "::ffff:10.0.0.2", "10.0.0.3"];
+        assert_eq!(peers.map(|peer| proxies.is_first_unlisted(peer.parse().unwrap())), [false, false, true, false]);
     }
 
     #[test]

@@ -20,6 +20,7 @@ use belfry_api::request::auth::{Authorized, CanAdmin};
 use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::server::PeerAddress;
 use belfry_api::state::SharedApi;
+use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_domain::plural;
 use belfry_request::fields::Problems;
@@ -183,7 +184,16 @@ pub(crate) fn client_address(admin: &Admin, request: &Request) -> ClientAddress 
     // Decode lossily: rejecting a header with invalid bytes would let a client hide the entry that the proxy appended.
     let forwarded_for_lines =
         request.headers().get_all("x-forwarded-for").iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
-    admin.deps.trusted_proxies.client_address(*peer, &Vec::from_iter(forwarded_for_lines).join(","))
+    let forwarded_for = Vec::from_iter(forwarded_for_lines).join(",");
+    let proxies = &admin.deps.trusted_proxies;
+    if !forwarded_for.is_empty() && proxies.is_first_unlisted(*peer) {
+        let message = format!(
+            "does not list {peer}, which sends X-Forwarded-For; if that is your proxy, add it, or one person's wrong \
+             passwords lock out everyone behind it"
+        );
+        admin.deps.telemetry.record(&TelemetryEvent::ConfigWarning { key: "http.trusted_proxies".into(), message });
+    }
+    proxies.client_address(*peer, &forwarded_for)
 }
 
 fn invalid_invitation() -> Problem {

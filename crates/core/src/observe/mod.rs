@@ -305,7 +305,7 @@ pub enum TelemetryEvent {
     Monitoring(MonitoringEvent),
     /// The configuration was reloaded.
     Reloaded,
-    /// The configuration is valid but contains something probably unintended. Emitted at each start and reload.
+    /// The configuration is valid but contains something probably unintended.
     ConfigWarning {
         key: String,
         message: String,
