@@ -243,7 +243,7 @@ pub struct BatchDefinition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 1000, nullable = false)]
     pub key: Option<String>,
-    /// The batch closes as soon as it has this many items. Defaults to 100.
+    /// The batch closes as soon as it has this many items. Defaults to 100, or to 1,000 with a cron window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 1000, nullable = false)]
     pub max_items: Option<u32>,

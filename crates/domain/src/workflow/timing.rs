@@ -65,6 +65,15 @@ pub enum Windows {
 }
 
 impl Windows {
+    pub(super) const fn has_local_time(&self) -> bool {
+        matches!(
+            self,
+            Self::Single(Window::LocalTime(_))
+                | Self::ByFrequency { daily: Window::LocalTime(_), .. }
+                | Self::ByFrequency { weekly: Window::LocalTime(_), .. }
+        )
+    }
+
     /// Returns the recipient's window, with the frequency that selected it, if any. `None` if they want no batch.
     #[must_use]
     pub fn select(&self, frequencies: &BTreeMap<String, Frequency>) -> Option<(&Window, Option<Frequency>)> {

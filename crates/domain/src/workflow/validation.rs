@@ -354,7 +354,9 @@ fn read_windows(batch: &BatchDefinition, category: Option<&String>) -> Result<Wi
 /// `category` is that of the next `send` step.
 fn read_batch(batch: &BatchDefinition, category: Option<&String>) -> Result<BatchStep, FieldError> {
     let windows = read_windows(batch, category)?;
-    let max_items = batch.max_items.map_or(Some(DEFAULT_BATCH_ITEMS), |count| u16::try_from(count).ok());
+    // A summary for a set time should not leave early.
+    let default_items = if windows.has_local_time() { MAX_BATCH_ITEMS } else { DEFAULT_BATCH_ITEMS };
+    let max_items = batch.max_items.map_or(Some(default_items), |count| u16::try_from(count).ok());
     let Some(max_items) = max_items.filter(|count| (1..=MAX_BATCH_ITEMS).contains(count)) else {
         return Err(("batch/max_items", format!("must be from 1 to {MAX_BATCH_ITEMS}")));
     };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::document_cache::MAX_STALENESS;
 use belfry_core::ports::deliveries::Owner;
-use belfry_domain::workflow::Workflow;
+use belfry_domain::workflow::{StepKind, Workflow};
 use belfry_domain::{ChannelKind, Class};
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
@@ -173,5 +173,19 @@ fn mistakes_in_a_second_batch_name_their_field() {
         ];
         let problem = parse_workflow("w", &json!({"class": "c", "steps": steps})).unwrap_err().remove(0);
         assert!(problem.pointer == format!("/steps/2/batch{field}") && problem.detail.contains(cause), "{problem:?}");
+    }
+}
+
+#[test]
+fn a_batch_for_a_set_time_holds_a_thousand_items_by_default() {
+    for (batch, expected) in [
+        (json!({"window": "10m"}), 100),
+        (json!({"window": "0 8 * * mon"}), 1_000),
+        (json!({"window": "0 8 * * mon", "max_items": 5}), 5),
+        (json!({"windows": {"daily": "1d", "weekly": "0 8 * * mon"}}), 1_000),
+    ] {
+        let steps = json!([{"name": "gather", "batch": batch}, {"name": "mail", "send": {"template": "welcome"}}]);
+        let workflow = parse_workflow("summary", &json!({"category": "news", "steps": steps})).unwrap();
+        assert!(matches!(&workflow.steps[0].kind, StepKind::Batch(step) if step.max_items == expected), "{batch}");
     }
 }
