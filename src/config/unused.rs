@@ -103,7 +103,7 @@ impl UnusedSettings<'_> {
             self.note("alerts", &keys, "no [alerts.to.<name>] section says where to send alerts");
         }
         if !config.integrations.smtp.enabled {
-            // `keep_headers` and `class` are left out, because `init` writes them for later.
+            // `keep_headers` and `class` are left out, because files from `init` can have them for later.
             let tls_keys = ["certificate", "certificate_file", "key", "key_file"];
             let keys = ["listen", "require_key", "max_connections", "command_timeout", "message_timeout"];
             self.note("integrations.smtp", &[&keys[..], &tls_keys].concat(), "integrations.smtp.enabled is false");

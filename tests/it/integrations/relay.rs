@@ -14,7 +14,7 @@ fn start() -> (LiveServer, SmtpStub) {
     let runtime = Runtime::new().unwrap();
     let relay = runtime.block_on(SmtpStub::start(SmtpScript::default()));
     let config = format!(
-        "{SMTP_CONFIG}keep_headers = true\n[channels.email]\nproviders = ['main']\n\
+        "{SMTP_CONFIG}[channels.email]\nproviders = ['main']\n\
          [providers.main]\nkind = 'smtp'\nurl = '{}'\nfrom = 'shop@example.com'\n",
         relay.url()
     );
