@@ -36,7 +36,6 @@ warning_codes! {
     CodeMayUseStoredAddress = "code_may_use_stored_address",
     CodeReusedWithOtherData = "code_reused_with_other_data",
     NoRecipientsLeft = "no_recipients_left",
-    GuestsShareEmail = "guests_share_email",
     DateWithoutLocalTime = "date_without_local_time",
     ReplacedOtherWorkspace = "replaced_other_workspace",
     UnsentMessagesKept = "unsent_messages_kept",

@@ -411,17 +411,19 @@ async fn a_trigger_that_leaves_out_everyone_gets_a_warning() {
 }
 
 #[tokio::test]
-async fn two_guests_at_one_address_get_a_warning() {
+async fn two_guests_at_one_address_are_refused() {
     let app = delayed_mail_app().await;
     let mum = json!({"email": "family@example.com", "name": "Mum", "phone": "+46701740601"});
     for (key, other, expected) in [
-        ("name", json!({"email": "family@example.com", "name": "Dad"}), Some("guests_share_email")),
-        ("phone", json!({"email": "family@example.com", "phone": "+46701740602"}), Some("guests_share_email")),
-        ("same", json!({"email": "family@example.com", "name": "Mum"}), None),
-        ("apart", json!({"email": "dad@example.com", "name": "Dad"}), None),
+        ("name", json!({"email": "family@example.com", "name": "Dad"}), 422),
+        ("phone", json!({"email": "family@example.com", "phone": "+46701740602"}), 422),
+        ("same", json!({"email": "family@example.com", "name": "Mum"}), 202),
+        ("apart", json!({"email": "dad@example.com", "name": "Dad"}), 202),
     ] {
         let body = json!({"to": {"recipients": [mum, other]}, "data": {"order": 42}});
-        assert_eq!(warning_code(&post_with_key(&app, TRIGGER_PATH, key, &body).await), expected, "{key}");
+        let response = post_with_key(&app, TRIGGER_PATH, key, &body).await;
+        assert_eq!(response.status, expected, "{key}");
+        assert!(expected == 202 || response.error_pointers() == ["/to/recipients/1"], "{}", response.text);
     }
 }
 

@@ -37,12 +37,12 @@ use super::attachments::TriggerAttachments;
 use super::cancellation::Cancellations;
 use super::fan_out::FanOuts;
 use super::lost_triggers::continue_lost_trigger;
-use super::people::{TriggerPeople, explain_nameless_actor};
+use super::people::{TriggerPeople, explain_nameless_actor, shared_guest_email};
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
 use super::request::TriggerRequest;
 use super::warnings::{
-    warn_if_an_address_is_replaced, warn_if_guests_share_an_email, warn_if_nobody_is_left, warn_if_sent_at_midnight,
-    warn_of_other_workspace, warn_of_stale_audience,
+    warn_if_an_address_is_replaced, warn_if_nobody_is_left, warn_if_sent_at_midnight, warn_of_other_workspace,
+    warn_of_stale_audience,
 };
 use crate::WORK_LEASE;
 use crate::definitions::{Definitions, resolve_categories};
@@ -303,10 +303,12 @@ impl Triggers {
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
         };
         self.people.identify_guests(&owner, &mut request, &workflow).await?;
+        if let Some(problem) = shared_guest_email(&request.people) {
+            return Ok(Err(TriggerOutcome::Refused(vec![problem])));
+        }
         let mut warnings = Warnings::default();
         warn_if_nobody_is_left(&mut warnings, &request.audience);
         warn_of_stale_audience(&mut warnings, &request, &workflow);
-        warn_if_guests_share_an_email(&mut warnings, &request.people);
         let copies = match self.plan_copies(&owner, &request, &workflow) {
             Ok(copies) => copies,
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),

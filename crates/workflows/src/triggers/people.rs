@@ -1,7 +1,7 @@
 //! A trigger's inline people and its actor. Changes to profiles are stored with the trigger and applied afterwards, so
 //! a duplicate or refused request changes none, and a worker completes them after a crash.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use belfry_accept::content_check::ContentCheck;
@@ -15,6 +15,7 @@ use belfry_core::records::{Result, Tracked};
 use belfry_directory::recipients::RecipientService;
 use belfry_directory::recipients::guests::is_guest;
 use belfry_directory::recipients::profiles::PlannedMerge;
+use belfry_directory::recipients::request::InlineRecipient;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::Workflow;
 use belfry_request::fields::FieldProblem;
@@ -145,4 +146,20 @@ impl TriggerPeople {
         }
         is_saved.map(drop)
     }
+}
+
+/// Finds a guest who has another guest's email address. A trigger has one run for each address, so one would get nothing.
+pub(super) fn shared_guest_email(people: &[(String, InlineRecipient)]) -> Option<FieldProblem> {
+    let mut earlier = BTreeMap::new();
+    for (pointer, InlineRecipient { id, patch }) in people.iter().filter(|(_, person)| is_guest(&person.id)) {
+        for (field, value) in [("name", patch.name()), ("phone", patch.phone().map(str::to_owned))] {
+            if value.is_some_and(|value| *earlier.entry((id, field)).or_insert_with(|| value.clone()) != value) {
+                let detail = format!(
+                    "has the `email` of another guest, but another `{field}`; give each an `id` or a trigger of their own"
+                );
+                return Some(FieldProblem::new(pointer.clone(), detail));
+            }
+        }
+    }
+    None
 }

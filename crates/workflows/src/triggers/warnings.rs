@@ -1,10 +1,6 @@
 //! Warnings in the response to a trigger or a cancellation.
 
-use std::collections::BTreeMap;
-
 use belfry_core::policy::Policy;
-use belfry_directory::recipients::guests::is_guest;
-use belfry_directory::recipients::request::InlineRecipient;
 use belfry_domain::workflow::{Delay, PossibleSend, Step, StepKind, Workflow};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::warnings::{WarningCode, Warnings};
@@ -49,20 +45,6 @@ pub(super) fn warn_if_an_address_is_replaced(warnings: &mut Warnings, request: &
         let message = "The trigger replaces a stored recipient's email address or phone number, so all their later messages \
                        go there, password resets included. To use another address once, send a notification with it in `to`.";
         warnings.add(WarningCode::AddressChanged, message);
-    }
-}
-
-/// A trigger has one run for each guest's address.
-pub(super) fn warn_if_guests_share_an_email(warnings: &mut Warnings, people: &[(String, InlineRecipient)]) {
-    let mut earlier = BTreeMap::new();
-    for (_, InlineRecipient { id, patch }) in people.iter().filter(|(_, person)| is_guest(&person.id)) {
-        for (field, value) in [("name", patch.name()), ("phone", patch.phone().map(str::to_owned))] {
-            if value.is_some_and(|value| *earlier.entry((id, field)).or_insert_with(|| value.clone()) != value) {
-                let message = "Two guests have the same `email` and different names or phone numbers. Only the last gets a \
-                               run. Give each of them an `id` or a trigger of their own.";
-                warnings.add(WarningCode::GuestsShareEmail, message);
-            }
-        }
     }
 }
 
