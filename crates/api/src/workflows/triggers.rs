@@ -327,7 +327,7 @@ pub(crate) async fn read_data(
 
 /// Refuses a name that never existed. The runs of a deleted workflow can still be stopped.
 pub(crate) async fn require_workflow(api: &Api, owner: &Owner, name: &str) -> Result<(), Problem> {
-    let exists = api.call_store("cancel_workflow", api.deps.workflows.has_ever_existed(owner, name)).await?;
+    let exists = api.call_store("cancel_workflow", api.deps.workflows.triggers.has_ever_existed(owner, name)).await?;
     exists.then_some(()).ok_or_else(unknown_workflow)
 }
 

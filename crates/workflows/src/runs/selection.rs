@@ -98,17 +98,6 @@ pub struct RemainingRuns {
 }
 
 impl WorkflowService {
-    /// Whether the owner has or had a workflow of this name. If not, a cancellation can have no effect.
-    ///
-    /// # Errors
-    /// A store error.
-    pub async fn has_ever_existed(&self, owner: &Owner, workflow: &str) -> Result<bool> {
-        let triggers = List::triggers_of_workflow(owner, workflow);
-        Ok(workflow == TOPIC_NOTIFICATION_WORKFLOW
-            || !list_keys(&self.cancellations.records, triggers, None, 1).await?.items.is_empty()
-            || self.definitions.names_including_deleted(owner).await?.contains(workflow))
-    }
-
     /// # Errors
     /// A store error.
     pub async fn select_runs(&self, owner: &Owner, filter: &RunFilter, position: RunPosition) -> Result<RunSelection> {

@@ -12,11 +12,12 @@ use belfry_request::warnings::Warnings;
 use belfry_service::workflows::{DerivedCancellation, DerivedOutcome};
 use serde::{Deserialize, Serialize};
 
+use super::TOPIC_NOTIFICATION_WORKFLOW;
 use super::accept::Triggers;
 use super::cancellation::CancelOutcome;
 use super::derived::{TOO_OLD_MESSAGE, unknown_workflow};
 use super::request::CancelRequest;
-use crate::lists::Page;
+use crate::lists::{List, Page, list_keys};
 
 /// Recognises a repeated event. It holds no personal data.
 #[derive(Serialize, Deserialize)]
@@ -34,6 +35,17 @@ impl Document for HandledEvent {
 }
 
 impl Triggers {
+    /// Whether the owner has or had a workflow of this name. If not, a cancellation can have no effect.
+    ///
+    /// # Errors
+    /// A store error.
+    pub async fn has_ever_existed(&self, owner: &Owner, workflow: &str) -> Result<bool> {
+        let triggers = List::triggers_of_workflow(owner, workflow);
+        Ok(workflow == TOPIC_NOTIFICATION_WORKFLOW
+            || !list_keys(&self.records, triggers, None, 1).await?.items.is_empty()
+            || self.definitions.names_including_deleted(owner).await?.contains(workflow))
+    }
+
     pub(crate) async fn cancel_for_event(
         &self,
         owner: &Owner,
@@ -88,10 +100,7 @@ impl Triggers {
         if event.intent_at.is_some_and(|at| at.plus(self.cancellations.longest_window()) < self.clock.now()) {
             return Ok(Err(vec![FieldProblem::new("", TOO_OLD_MESSAGE)]));
         }
-        // The runs of a deleted workflow can still be cancelled.
-        if self.definitions.for_trigger(owner, event.workflow).await?.is_none()
-            && self.cancellations.select(owner, event.workflow, &request.cancel_key).await?.items.is_empty()
-        {
+        if !self.has_ever_existed(owner, event.workflow).await? {
             return Ok(Err(vec![unknown_workflow()]));
         }
         if let Some(ids) = &mut request.recipients {
