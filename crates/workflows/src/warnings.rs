@@ -1,5 +1,6 @@
 //! Finds steps that are valid, but that an environment's settings or templates keep from working.
 
+mod mistakes;
 mod timing;
 
 use std::collections::BTreeSet;
@@ -16,6 +17,7 @@ use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{DefinitionError, Delay, SendStep, Step, StepKind, Workflow};
 use belfry_request::fields::{FieldProblem, ProblemKind};
 
+pub(crate) use self::mistakes::{mistakes, own_mistakes};
 pub(crate) use self::timing::timing_warnings;
 use crate::definitions::category_classes;
 use crate::expected_results::ExpectedResults;
@@ -194,20 +196,13 @@ fn category_warning(policy: &Policy, step: &Step, send: &SendStep) -> Option<Fie
     unsubscribes_from_class.then(|| warning(step, "send/category", problem))
 }
 
-/// Warns if `step` reads `seen` or `delivered` of `source`, and nothing reports it.
+/// Warns if `step` reads `delivered` of `source`, and nothing reports it.
 fn receipt_warning(policy: &Policy, step: &Step, source: &Step) -> Option<FieldProblem> {
     let Step { name, kind: StepKind::Send(send), .. } = source else { return None };
     let channels = possible_channels(send, policy);
     // A message that is seen also counts as delivered.
     if channels.is_empty() || channels.iter().any(|channel| channel.spec().reports_seen) {
         return None;
-    }
-    if let Some(field) = step.field_reading(name, "seen") {
-        let problem = format!(
-            "`steps.{name}.seen` stays false, because only push, the inbox and WhatsApp report it; for an email, use \
-             `clicked` or `opened`"
-        );
-        return Some(warning(step, field, problem));
     }
     let field = step.field_reading(name, "delivered")?;
     let routes = channels.iter().flat_map(|channel| policy.channel_providers(*channel));

@@ -21,7 +21,7 @@ impl Scenario {
             {"name": "first", "send": {"template": "note", "channels": ["email"], "class": "once"}},
             {"name": "wait", "delay": {"until": "{{ data.at }}", "before": "10m"}},
             {"name": "stop", "stop_if": "data.text == 'stop'"},
-            {"name": "second", "if": "not steps.first.seen", "send": {"template": "note", "channels": ["email"]}},
+            {"name": "second", "if": "not steps.first.failed", "send": {"template": "note", "channels": ["email"]}},
         ]});
         self.api.call("PUT /v1/workflows/reminder", reminder);
         let comments = json!({"class": "receipt", "steps": [

@@ -87,3 +87,26 @@ async fn a_definition_is_returned_as_it_was_stored() {
     assert_eq!(app.get("/v1/workflows").await.json()["data"][0]["definition"], definition);
     assert_eq!(put(&app, WORKFLOW_PATH, &created.json()["definition"]).await.json(), created.json());
 }
+
+#[tokio::test]
+async fn a_step_that_cannot_work_is_refused() {
+    let app = operator_app().await;
+    let mail = json!({"name": "a", "send": {"template": "order_shipped"}});
+    let fallback = |condition: &str| json!({"name": "b", "if": condition, "send": {"template": "order_shipped"}});
+    let delay = json!({"name": "wait", "delay": "5m"});
+    let until = json!({"name": "day", "delay": {"until": "{{ data.at }}", "before": "1d", "if_past": "skip"}});
+    for (steps, pointer) in [
+        (json!([mail, fallback("not steps.a.sent")]), Some("/steps/1/if")),
+        (json!([mail, delay, fallback("not steps.a.seen")]), Some("/steps/2/if")),
+        (json!([until, delay, mail]), Some("/steps/0/delay/if_past")),
+        (json!([mail, delay, fallback("not steps.a.sent")]), None),
+        (json!([mail, fallback("steps.a.failed")]), None),
+        (json!([until, mail]), None),
+    ] {
+        let response = put(&app, WORKFLOW_PATH, &json!({"class": "receipt", "steps": steps})).await;
+        match pointer {
+            Some(pointer) => assert_eq!(response.error_pointers(), [pointer], "{steps}"),
+            None => assert!(response.status.is_success(), "{steps}: {}", response.text),
+        }
+    }
+}

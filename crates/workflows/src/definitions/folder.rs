@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::MAX_WORKFLOWS;
 use super::parse::{MAX_DEFINITION_BYTES, check_classes, deserialize, parse_workflow, toml_to_json};
+use crate::warnings::own_mistakes;
 
 /// Default value of `workflows.path`.
 const DEFAULT_FOLDER: &str = "workflows";
@@ -128,7 +129,7 @@ pub fn load_file(path: &Path, classes: &[&str]) -> Result<Workflow, Vec<String>>
     let document = read_document(path, MAX_DEFINITION_BYTES).map_err(|problem| vec![problem])?;
     let name = path.file_stem().unwrap_or_default().to_string_lossy();
     let result = parse_workflow(&name, &document).and_then(|workflow| {
-        let problems = check_classes(&workflow, classes);
+        let problems = [check_classes(&workflow, classes), own_mistakes(&workflow)].concat();
         if problems.is_empty() { Ok(workflow) } else { Err(problems) }
     });
     result

@@ -8,8 +8,9 @@ use belfry_domain::workflow::{SendStep, Workflow};
 use belfry_request::fields::FieldProblem;
 
 use super::{category_classes, check_classes, check_templates, missing_content_problem};
+use crate::warnings::{mistakes, possible_channels};
 
-/// Returns the problems with the classes, categories and templates that a workflow names.
+/// Returns the problems with the classes, categories and templates that a workflow names, and its steps that cannot work.
 pub fn reference_problems<'a>(
     workflow: &Workflow,
     policy: &Policy,
@@ -29,6 +30,7 @@ pub fn reference_problems<'a>(
     };
     let mut problems = check_classes(workflow, &policy.classes.keys().map(String::as_str).collect::<Vec<_>>());
     problems.extend(check_templates(&resolved, template_problem));
+    problems.extend(mistakes(&resolved, &|send| possible_channels(send, policy)));
     problems
 }
 

@@ -25,7 +25,7 @@ use super::format::{
 };
 use super::report::{PlayedMessage, PlayedRun, Report};
 use crate::triggers::sequence::SequenceMark;
-use crate::warnings::timing_warnings;
+use crate::warnings::{own_mistakes, timing_warnings};
 
 /// Maximum number of runs that a scenario's triggers start.
 const MAX_RUNS: usize = 10_000;
@@ -509,7 +509,8 @@ impl<'a> Player<'a> {
 
     fn into_report(self) -> Report {
         let mut report = self.report;
-        report.notes.extend(timing_warnings(self.workflow).into_iter().map(|warning| warning.detail));
+        let findings = own_mistakes(self.workflow).into_iter().chain(timing_warnings(self.workflow));
+        report.notes.extend(findings.map(|finding| finding.detail));
         report.templates = self.workflow.sends().map(|(_, send)| send.template.clone()).collect();
         for Run { id, recipient, trigger_key, state, .. } in self.runs {
             if let Some(RunEnd::Failed(error)) = state.end() {

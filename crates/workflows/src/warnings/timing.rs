@@ -6,21 +6,15 @@ use belfry_request::fields::FieldProblem;
 use super::warning;
 
 pub(crate) fn timing_warnings(workflow: &Workflow) -> Vec<FieldProblem> {
-    let mut warnings = skipped_delay_warnings(workflow);
+    let mut warnings = Vec::new();
     for (index, step) in workflow.steps.iter().enumerate() {
         let earlier_steps = &workflow.steps[..index];
         warnings.extend(unskipped_send_warning(earlier_steps, step));
-        warnings.extend(early_condition_warning(earlier_steps, step));
+        // A step without an address has failed at once, so this may be meant.
+        warnings.extend(early_condition(earlier_steps, step, &[SendFact::Failed]));
     }
     warnings.extend(missing_zone_warning(workflow));
     warnings
-}
-
-/// Returns a warning for each `if_past` that skips a delay instead of the message after it.
-fn skipped_delay_warnings(workflow: &Workflow) -> Vec<FieldProblem> {
-    let problem = "skips only the next step, which is another delay, so a past reminder is sent at once; use one delay, \
-                   with `local_time` beside `until`";
-    workflow.delays_that_skip_a_delay().map(|step| warning(step, "delay/if_past", problem.to_owned())).collect()
 }
 
 /// Warns of a send that leaves at once when `if_past` has skipped the send before it.
@@ -41,16 +35,16 @@ fn unskipped_send_warning(earlier_steps: &[Step], step: &Step) -> Option<FieldPr
     Some(warning(step, "if", problem))
 }
 
-/// Warns of a condition on a message that has only just been created. A step that waits may have one, to skip the wait
-/// for someone who has no address.
-fn early_condition_warning(earlier_steps: &[Step], step: &Step) -> Option<FieldProblem> {
+/// Finds a condition on one of `facts` of a message that has only just been created. A step that waits may have one,
+/// to skip the wait for someone who has no address.
+pub(super) fn early_condition(earlier_steps: &[Step], step: &Step, facts: &[SendFact]) -> Option<FieldProblem> {
     if step.takes_time() {
         return None;
     }
     let on_path = earlier_steps.iter().rev().filter(|earlier| !earlier.arms.excludes(&step.arms));
     let since_last_wait = on_path.take_while(|earlier| !earlier.takes_time());
     for Step { name, .. } in since_last_wait.filter(|earlier| matches!(earlier.kind, StepKind::Send(_))) {
-        for fact in SendFact::ALL.map(SendFact::name) {
+        for fact in facts.iter().map(|fact| fact.name()) {
             let Some(field) = step.field_reading(name, fact) else { continue };
             let problem = format!(
                 "`steps.{name}.{fact}` is read before that message has left; put a `wait_for` or a delay between the steps"

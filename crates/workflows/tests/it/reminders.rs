@@ -215,18 +215,13 @@ async fn a_misspelt_app_and_an_expiry_under_a_classs_quiet_hours_get_a_warning()
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_if_past_that_skips_only_a_delay_gets_a_warning() {
+async fn a_scenario_notes_an_if_past_that_skips_only_a_delay() {
     let nine = json!({"name": "nine", "delay": {"local_time": "09:00"}});
     let harness = Harness::new(&[before("wait", "3d"), nine, reminder("mail")]).await;
     let current = harness.service.definitions.get(&owner(), WORKFLOW).await.unwrap().unwrap();
-    let catalog = harness.services.directory.catalog(&owner()).await.unwrap();
-    let warnings = step_warnings(&harness.service.fetches, &owner(), &catalog, &current.workflow).await.unwrap();
-    assert_eq!(
-        Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str())),
-        ["/steps/0/delay/if_past", "/steps/1/delay/local_time"]
-    );
     let report = play(&current.workflow, &Scenario::parse(&json!({"events": []})).unwrap()).unwrap();
-    assert_eq!(report.notes, Vec::from_iter(warnings.into_iter().map(|warning| warning.detail)));
+    let [mistake, warning] = &report.notes[..] else { panic!("{:?}", report.notes) };
+    assert!(mistake.contains("which is another delay") && warning.contains("is in UTC"), "{:?}", report.notes);
 }
 
 #[tokio::test(start_paused = true)]

@@ -37,8 +37,6 @@ async fn a_fallback_that_is_always_or_never_sent_gets_a_warning() {
         (json!([mail(), sms_if("steps.mail.failed")]), "/steps/1/if"),
         (json!([mail(), delay("5m"), sms_if("steps.mail.failed")]), ""),
         (json!([mail(), wait("steps.mail.failed"), sms_if("steps.mail.failed")]), ""),
-        (json!([mail(), delay("5m"), sms_if("not steps.mail.seen")]), "/steps/2/if"),
-        (json!([mail(), wait("steps.mail.seen")]), "/steps/1/wait_for/condition"),
         (json!([send("push", "push", "welcome"), delay("5m"), sms_if("not steps.push.seen")]), ""),
         (json!([mail(), delay("5m"), sms_if("not steps.mail.delivered")]), "/steps/2/if"),
     ] {

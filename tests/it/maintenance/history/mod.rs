@@ -232,7 +232,7 @@ fn smoke_a_workflow_condition_sees_a_receipt_for_a_moved_step() {
     server.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
     app.publish_template("note", "Hello");
     let send = json!({"channels": ["email"], "template": "note"});
-    let batch = json!({"window": "1h", "max_items": 2, "drop_if": "steps.first.seen"});
+    let batch = json!({"window": "1h", "max_items": 2, "drop_if": "steps.first.delivered"});
     let steps =
         json!([{"name": "first", "send": send}, {"name": "unread", "batch": batch}, {"name": "second", "send": send}]);
     server.put("/v1/workflows/notes", &json!({"class": "receipt", "steps": steps}));
