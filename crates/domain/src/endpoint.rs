@@ -29,6 +29,8 @@ pub const MAX_SIGNING_KEYS: usize = 4;
 const MAX_ROTATIONS: usize = 16;
 /// Minimum interval between recorded failures, so that a dead receiver does not cost a write per call.
 const FAILURE_WRITE_INTERVAL: Duration = Duration::from_secs(10);
+/// Leaves the last retry time to wait for a worker before the expiry.
+const LAST_RETRY_MARGIN: Duration = Duration::from_secs(300);
 
 /// A webhook provider's retry, disabling and concurrency settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,13 +57,20 @@ impl EndpointRules {
     }
 
     /// Sets the outcome's retry delay from the schedule, adding up to 10% of random jitter, unless the receiver asked
-    /// for a longer delay.
+    /// for a longer delay. A retry that would come after the delivery's expiry, in `time_left`, comes just before it.
     #[must_use]
-    pub fn with_retry_delay(&self, mut outcome: Outcome, attempts_before: u32, jitter: u64) -> Outcome {
+    pub fn with_retry_delay(
+        &self,
+        mut outcome: Outcome,
+        attempts_before: u32,
+        time_left: Duration,
+        jitter: u64,
+    ) -> Outcome {
         if let Outcome::NotAccepted { retry_after, .. } | Outcome::Unknown { retry_after, .. } = &mut outcome {
-            let delay = self.retry_schedule.get(attempts_before as usize);
-            *retry_after =
-                delay.map(|delay| *delay + crate::retry::scale_by_jitter(*delay / 10, jitter)).max(*retry_after);
+            let max_delay = time_left.checked_sub(LAST_RETRY_MARGIN).unwrap_or(Duration::MAX);
+            let add_jitter =
+                |delay: &Duration| (*delay + crate::retry::scale_by_jitter(*delay / 10, jitter)).min(max_delay);
+            *retry_after = self.retry_schedule.get(attempts_before as usize).map(add_jitter).max(*retry_after);
         }
         outcome
     }

@@ -125,6 +125,7 @@ impl EndpointLookup<'_> {
         {
             deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "endpoint", error });
         }
-        rules.with_retry_delay(outcome, self.delivery.attempts, deps.rng.jitter())
+        let time_left = self.delivery.expires_at.since(deps.clock.now());
+        rules.with_retry_delay(outcome, self.delivery.attempts, time_left, deps.rng.jitter())
     }
 }
