@@ -77,33 +77,6 @@ fn an_omitted_field_that_removes_an_opt_in_or_a_brand_warns() {
 }
 
 #[test]
-fn a_required_schedule_warns_until_it_has_a_policy_for_missed_runs() {
-    let server = start("");
-    let data = json!({"order": 1});
-    for (class, expected) in [("receipt", "missed_runs_skipped"), ("transactional", "")] {
-        server.put(
-            "/v1/workflows/ship",
-            &json!({"class": class, "steps": [{"name": "mail", "send": {"template": "order_shipped"}}]}),
-        );
-        let category = format!("{class}-orders");
-        server.put(&format!("/v1/categories/{category}"), &json!({"class": class}));
-        let to = json!({"email": "ann@example.com"});
-        for mut schedule in [
-            json!({"notification": {"class": class, "to": to, "template": "order_shipped", "data": data}}),
-            json!({"notification": {"category": category, "to": to, "template": "order_shipped", "data": data}}),
-            json!({"topic": "doc", "notification": {"class": class, "template": "order_shipped", "data": data}}),
-            json!({"workflow": "ship", "trigger": {"to": {"recipients": ["ann"]}, "data": data}}),
-        ] {
-            schedule["cron"] = json!("0 9 1 * *");
-            schedule["time_zone"] = json!("UTC");
-            assert_eq!(server.warning_codes("PUT", "/v1/schedules/monthly", &schedule), expected, "{schedule}");
-            schedule["missed"] = json!({"policy": "skip"});
-            assert_eq!(server.warning_codes("PUT", "/v1/schedules/monthly", &schedule), "", "{schedule}");
-        }
-    }
-}
-
-#[test]
 fn a_schedule_warns_if_some_months_lack_its_day() {
     let server = start("");
     let notification =

@@ -39,7 +39,6 @@ warning_codes! {
     DateWithoutLocalTime = "date_without_local_time",
     ReplacedOtherWorkspace = "replaced_other_workspace",
     UnsentMessagesKept = "unsent_messages_kept",
-    MissedRunsSkipped = "missed_runs_skipped",
     DayMissingFromMonths = "day_missing_from_months",
     SuppressionBlocksRequired = "suppression_blocks_required",
     OptInRemoved = "opt_in_removed",

@@ -310,7 +310,6 @@ impl Services {
             platform: self.platform.clone(),
             intake: self.intake.clone(),
             workflows: self.workflows.clone(),
-            required_classes: self.required_classes(),
             store,
         }
     }

@@ -35,9 +35,11 @@ fn a_schedule_is_set_shown_paused_resumed_and_removed() {
     let on_the_31st = run_schedules(dir, &[&set_args[..3], &["0 9 31 * *"], &set_args[4..], &["--dry-run"]].concat());
     assert!(on_the_31st.stderr.contains("Some months have no day 31"), "{on_the_31st:?}");
     let set_output = run_schedules(dir, &set_args);
-    for message in
-        ["yearly  active  30 9 24 12 *  Europe/Stockholm\n", "Sends receipt. Missed runs are skipped.\n", "\nnow ─"]
-    {
+    for message in [
+        "yearly  active  30 9 24 12 *  Europe/Stockholm\n",
+        "Sends receipt. The latest missed run is sent until it expires.\n",
+        "\nnow ─",
+    ] {
         assert!(set_output.code == 0 && set_output.stdout.contains(message), "{message:?} in {set_output:?}");
     }
     assert_eq!(set_output.stdout.matches('●').count(), 5, "{set_output:?}");

@@ -103,7 +103,7 @@ pub async fn put(
     params.finish()?;
     let (service, caller) = (&api.deps.schedules, &auth.caller);
     let definition = parse_definition(&api, caller, &name, request).await?;
-    let warnings = WarningHeaders(api.call_store("workflows", service.warnings(&caller.owner(), &definition)).await?);
+    let warnings = WarningHeaders(definition.warnings());
     if dry_run {
         let preview = api.call_store("schedule", service.preview(caller, &name, &definition)).await?;
         return Ok((StatusCode::OK, warnings, Json(ScheduleView::new(preview))));

@@ -250,6 +250,38 @@ async fn missed_runs_are_skipped_or_caught_up_within_the_limit() {
 }
 
 #[tokio::test]
+async fn by_default_a_missed_run_is_sent_until_it_expires_unless_a_restore_came_after_it() {
+    let expiry_minutes = 24 * 60;
+    for (missed, minutes_late, is_restored, is_sent) in [
+        (None, 10, false, true),
+        (None, expiry_minutes - 1, false, true),
+        (None, expiry_minutes, false, false),
+        (None, 10, true, false),
+        (Some(json!({"policy": "skip"})), 10, false, false),
+    ] {
+        let app = app_at_full_minute().await;
+        let slot = app.clock.now().plus(MINUTE);
+        let mut body = every_minute_schedule();
+        body["until"] = json!(rfc3339(slot));
+        if let Some(missed) = missed {
+            body["missed"] = missed;
+        }
+        save_schedule(&app, "once", &body).await;
+        app.clock.advance(MINUTE * (1 + minutes_late));
+        if is_restored {
+            app.store.lift_hold(app.store.place_hold(app.clock.now()).await.unwrap()).await.unwrap();
+        }
+
+        run_due_schedules(&scheduler_deps(&app)).await.unwrap();
+
+        let id = NotificationId::from_schedule_slot("acme", "live", "once", slot);
+        let expires_at = app.store.read(&acme(), id).await.unwrap().map(|record| record.deliveries[0].expires_at);
+        assert_eq!(expires_at, is_sent.then(|| slot.plus(MINUTE * expiry_minutes)), "{minutes_late} {body}");
+        assert_eq!(get_schedule(&app, "once").await["missed_runs"], u64::from(!is_sent));
+    }
+}
+
+#[tokio::test]
 async fn slots_due_before_a_restore_are_skipped() {
     let app = app_at_full_minute().await;
     let mut body = every_minute_schedule();

@@ -73,7 +73,7 @@ async fn a_schedule_is_created_changed_paused_and_removed() {
         (1..=5).map(|minute| json!({"at": timestamp_at(minute), "local": local_time_at(minute)})).collect();
     let key_id = &created_schedule["changed_by"];
     let expected = json!({"name": "every-minute", "state": "active", "cron": "* * * * *", "time_zone": "UTC",
-        "missed": {"policy": "skip"}, "notification": {"class": "receipt", "reference": "weekly"}, "next_runs": runs,
+        "missed": {"policy": "latest"}, "notification": {"class": "receipt", "reference": "weekly"}, "next_runs": runs,
         "missed_runs": 0, "created_at": timestamp_at(0), "changed_at": timestamp_at(0), "changed_by": key_id});
     assert_eq!(created_schedule, expected);
     assert!(key_id.as_str().unwrap().starts_with("key_"));

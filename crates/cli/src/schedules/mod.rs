@@ -73,7 +73,7 @@ pub struct SetArgs {
     /// JSON file with the workflow's trigger: its `to`, `data` and other fields
     #[arg(long, value_name = "FILE", requires = "workflow")]
     trigger: Option<PathBuf>,
-    /// What to do with runs that were missed because no node was running
+    /// What to do with runs that were missed because no node was running; the default is latest
     #[arg(long, value_enum)]
     missed: Option<MissedPolicyArg>,
     /// With catch-up: how many of the most recent missed runs to make up
@@ -91,6 +91,7 @@ pub struct SetArgs {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum MissedPolicyArg {
+    Latest,
     Skip,
     CatchUp,
 }
@@ -166,16 +167,14 @@ impl SetArgs {
         }
         match (self.missed, self.most) {
             (None, None) => {}
-            (None, Some(_)) | (Some(MissedPolicyArg::CatchUp), None) => {
-                let message = "--missed catch-up and --max-catch-up must be used together";
-                return Err(CommandError::new(Exit::Usage, message));
-            }
+            (Some(MissedPolicyArg::Latest), None) => other_fields["missed"] = json!({ "policy": "latest" }),
             (Some(MissedPolicyArg::Skip), None) => other_fields["missed"] = json!({ "policy": "skip" }),
-            (Some(MissedPolicyArg::Skip), Some(max_runs)) => {
-                other_fields["missed"] = json!({ "policy": "skip", "most": max_runs })
-            }
             (Some(MissedPolicyArg::CatchUp), Some(max_runs)) => {
                 other_fields["missed"] = json!({ "policy": "catch_up", "most": max_runs })
+            }
+            (_, Some(_)) | (Some(MissedPolicyArg::CatchUp), None) => {
+                let message = "--missed catch-up and --max-catch-up must be used together";
+                return Err(CommandError::new(Exit::Usage, message));
             }
         }
         let other_fields = other_fields.to_string();
@@ -292,6 +291,7 @@ fn format_schedule(output: &OutputStyle, schedule: &ScheduleView, now: Timestamp
         (Some("catch_up"), Some(max_runs)) => {
             text.push_str(&format!(" Catches up on at most {}.", plural(max_runs, "missed run", "missed runs")));
         }
+        (Some("latest"), _) => text.push_str(" The latest missed run is sent until it expires."),
         _ => text.push_str(" Missed runs are skipped."),
     }
     if schedule.missed_runs > 0 {

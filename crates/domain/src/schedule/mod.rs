@@ -30,6 +30,8 @@ pub const MAX_LOOKBACK: Duration = Duration::from_secs(7 * 24 * 3600);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "policy", rename_all = "snake_case")]
 pub enum MissedSlotPolicy {
+    /// Send the latest due slot. The caller skips it if its class's expiry has passed.
+    Latest,
     /// Skip them. Of several due slots only the latest is sent, and only within [`GRACE_PERIOD`].
     Skip,
     /// Send the latest `max_slots` due slots, oldest first; none older than [`MAX_LOOKBACK`].
@@ -43,6 +45,7 @@ impl MissedSlotPolicy {
     /// Returns the maximum number of slots to send and their maximum lateness.
     fn limits(self) -> (usize, Duration) {
         match self {
+            Self::Latest => (1, MAX_LOOKBACK),
             Self::Skip => (1, GRACE_PERIOD),
             Self::CatchUp { max_slots } => (usize::from(max_slots.clamp(1, MAX_CATCH_UP_SLOTS)), MAX_LOOKBACK),
         }

@@ -2,26 +2,21 @@
 
 use belfry_core::observe::misses::Miss;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::schedules::Schedule;
 use belfry_domain::ending::{Rejection, Subject};
 
 use super::trigger::ScheduledTrigger;
-use crate::required_classes::RequiredClasses;
+use crate::required_classes::{RequiredClasses, SendClasses, first_required};
 use crate::workflows::TriggerTarget;
 
-/// Returns the required class in which a schedule sends, if any. `stored` is its [`Schedule::notification`].
-pub(super) async fn required_class(
-    classes: &RequiredClasses,
-    owner: &Owner,
-    stored: &str,
-) -> Result<Option<String>, StoreError> {
-    let Some(trigger) = ScheduledTrigger::from_stored(stored) else {
-        return classes.of_notification(owner, stored).await;
+pub(super) async fn send_classes(classes: &RequiredClasses, schedule: &Schedule) -> Result<SendClasses, StoreError> {
+    let owner = schedule.owner();
+    let Some(trigger) = ScheduledTrigger::from_stored(&schedule.notification) else {
+        return classes.notification_classes(&owner, &schedule.notification).await;
     };
     match trigger.target() {
-        TriggerTarget::Workflow(name) => classes.of_workflow(owner, name).await,
-        _ => classes.of_notification(owner, &trigger.request).await,
+        TriggerTarget::Workflow(name) => classes.workflow_classes(&owner, name).await,
+        _ => classes.notification_classes(&owner, &trigger.request).await,
     }
 }
 
@@ -36,7 +31,7 @@ pub(super) async fn slot_misses(
         return Ok(Vec::new());
     }
     let owner = schedule.owner();
-    let Some(class) = required_class(classes, &owner, &schedule.notification).await? else {
+    let Some(class) = first_required(send_classes(classes, schedule).await?) else {
         return Ok(Vec::new());
     };
     let miss = |subject: Subject<'_>| Some(Miss::new(owner.clone(), &class, subject.miss_cause()?));

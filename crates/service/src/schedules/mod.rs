@@ -29,7 +29,6 @@ use belfry_request::warnings::{WarningCode, Warnings};
 use self::request::NewSchedule;
 use self::trigger::ScheduledTrigger;
 use crate::deliveries::MAX_CAS_ATTEMPTS;
-use crate::required_classes::RequiredClasses;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 /// Members that set a notification's timing or id. They are not allowed in a schedule, whose slot determines both.
@@ -43,12 +42,28 @@ pub const UPCOMING_RUN_COUNT: usize = 5;
 pub struct ScheduleSpec {
     recurrence: Recurrence,
     time_zone: String,
-    missed_policy: Option<MissedSlotPolicy>,
+    missed_policy: MissedSlotPolicy,
     /// If absent, an existing schedule keeps its state and a new one is enabled.
     enabled: Option<bool>,
     notification_json: String,
     /// What validating the notification or trigger has found.
     warnings: Warnings,
+}
+
+impl ScheduleSpec {
+    /// Returns the warnings for the response that saves the schedule.
+    #[must_use]
+    pub fn warnings(&self) -> Warnings {
+        let mut warnings = self.warnings.clone();
+        if let Some(day) = self.recurrence.cron.day_missing_from_some_months() {
+            let message = format!(
+                "Some months have no day {day}, and that run is skipped in them. For the last day of every month, \
+                 write L as the day, as in 0 9 L * *."
+            );
+            warnings.add(WarningCode::DayMissingFromMonths, message);
+        }
+        warnings
+    }
 }
 
 /// Result of storing a schedule.
@@ -63,7 +78,6 @@ pub struct ScheduleService {
     pub(crate) platform: Arc<Platform>,
     pub(crate) intake: Arc<dyn Intake>,
     pub(crate) workflows: WorkflowHandle,
-    pub(crate) required_classes: RequiredClasses,
     pub(crate) store: Arc<dyn ScheduleStore>,
 }
 
@@ -100,7 +114,7 @@ impl ScheduleService {
             Some(ScheduleSpec {
                 recurrence: recurrence?,
                 time_zone: request.time_zone?,
-                missed_policy: request.missed,
+                missed_policy: request.missed.unwrap_or(MissedSlotPolicy::Latest),
                 enabled: request.enabled,
                 notification_json,
                 warnings,
@@ -130,31 +144,6 @@ impl ScheduleService {
             problem.pointer = trigger.definition_pointer(&problem.pointer);
         }
         Ok(problems)
-    }
-
-    /// Returns the warnings for the response that saves a schedule.
-    ///
-    /// # Errors
-    /// As [`Self::put`].
-    pub async fn warnings(&self, owner: &Owner, spec: &ScheduleSpec) -> Result<Warnings, StoreError> {
-        let mut warnings = spec.warnings.clone();
-        if spec.missed_policy.is_none()
-            && let Some(class) = misses::required_class(&self.required_classes, owner, &spec.notification_json).await?
-        {
-            let message = format!(
-                "The class {class} is required, but a run is skipped if Belfry is down when it is due. Set \
-                 missed.policy (--missed) to catch up on such runs, or to skip them on purpose."
-            );
-            warnings.add(WarningCode::MissedRunsSkipped, message);
-        }
-        if let Some(day) = spec.recurrence.cron.day_missing_from_some_months() {
-            let message = format!(
-                "Some months have no day {day}, and that run is skipped in them. For the last day of every month, \
-                 write L as the day, as in 0 9 L * *."
-            );
-            warnings.add(WarningCode::DayMissingFromMonths, message);
-        }
-        Ok(warnings)
     }
 
     async fn validate_notification(
@@ -255,7 +244,7 @@ impl ScheduleService {
             name: name.to_owned(),
             cron,
             time_zone: time_zone.clone(),
-            missed_slot_policy: missed_policy.unwrap_or(MissedSlotPolicy::Skip),
+            missed_slot_policy: *missed_policy,
             until: recurrence.until,
             notification: notification.clone(),
             next_slot: next_run_at.filter(|_| paused.is_none()),

@@ -12,9 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use super::FORBIDDEN_NOTIFICATION_MEMBERS;
 
+const LATEST: &str = "latest";
 const SKIP: &str = "skip";
 const CATCH_UP: &str = "catch_up";
-pub const MISSED_POLICIES: &[&str] = &[SKIP, CATCH_UP];
+pub const MISSED_POLICIES: &[&str] = &[LATEST, SKIP, CATCH_UP];
 
 request! {
     /// The definition of a recurring notification.
@@ -25,7 +26,7 @@ request! {
         /// The IANA time zone of the cron times. A local time skipped by a clock change runs at the moment of the change;
         /// one that occurs twice runs at its first occurrence.
         pub time_zone: Option<String> = time_zone().required().doc_bounds(1..=64),
-        /// How to handle runs missed while no node was running. By default they are skipped.
+        /// How to handle runs missed while no node was running. The default policy is `latest`.
         pub missed: Option<MissedSlotPolicy> = nested().then(MissedRuns::validate),
         /// The last moment at which the schedule may run.
         pub until: Option<UnixMs> = timestamp(),
@@ -79,6 +80,7 @@ impl MissedRuns {
     #[must_use]
     pub fn new(policy: MissedSlotPolicy) -> Self {
         match policy {
+            MissedSlotPolicy::Latest => Self { policy: Some(LATEST.into()), most: None },
             MissedSlotPolicy::Skip => Self { policy: Some(SKIP.into()), most: None },
             MissedSlotPolicy::CatchUp { max_slots } => {
                 Self { policy: Some(CATCH_UP.into()), most: Some(max_slots.into()) }
@@ -88,8 +90,11 @@ impl MissedRuns {
 
     fn validate(self, problems: &mut Problems) -> Option<MissedSlotPolicy> {
         match self.policy.as_deref() {
-            Some(SKIP) if self.most.is_none() && !problems.has_any_at("/most") => Some(MissedSlotPolicy::Skip),
-            Some(SKIP) => problems.check("/most", Err("is allowed only with the catch_up policy")),
+            Some(LATEST | SKIP) if self.most.is_some() || problems.has_any_at("/most") => {
+                problems.check("/most", Err("is allowed only with the catch_up policy"))
+            }
+            Some(LATEST) => Some(MissedSlotPolicy::Latest),
+            Some(SKIP) => Some(MissedSlotPolicy::Skip),
             Some(CATCH_UP) => {
                 let most = self.most.and_then(|most| u16::try_from(most).ok());
                 let most = most.filter(|most| (1..=MAX_CATCH_UP_SLOTS).contains(most));
@@ -104,5 +109,6 @@ impl MissedRuns {
 
 closed_set!(
     MissedPolicy = MISSED_POLICIES.to_vec(),
-    "`skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again."
+    "`latest`: the latest missed run is sent, unless its class's expiry has passed since its time. `skip`: missed runs are \
+     not sent. `catch_up`: the most recent missed runs are sent once a node is running again."
 );

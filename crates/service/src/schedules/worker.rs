@@ -25,13 +25,13 @@ use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use belfry_domain::ending::Rejection;
-use belfry_domain::schedule::{DueRuns, MissedSlotPolicy};
+use belfry_domain::schedule::{DueRuns, GRACE_PERIOD, MissedSlotPolicy};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_request::json;
 use futures::future::join_all;
 
-use super::misses::slot_misses;
+use super::misses::{send_classes, slot_misses};
 use super::trigger::ScheduledTrigger;
 use crate::background::TENANT_ROUND_BUDGET;
 use crate::deliveries::DeliveryService;
@@ -174,11 +174,22 @@ async fn run_schedule(
         MissedSlotPolicy::Skip if is_waiting => MissedSlotPolicy::CatchUp { max_slots: 1 },
         policy => policy,
     };
-    let mut due_runs = recurrence.due_runs(next_run_at, policy, deps.platform.clock.now());
-    let pre_restore_count = due_runs.to_send.iter().filter(|slot| restored_at.is_some_and(|at| **slot <= at)).count();
-    due_runs.to_send.drain(..pre_restore_count);
-    due_runs.missed_count = due_runs.missed_count.saturating_add(u32::try_from(pre_restore_count).unwrap_or(u32::MAX));
-    let send_result = send_slots(deps, &schedule, &due_runs.to_send).await;
+    let now = deps.platform.clock.now();
+    let mut due_runs = recurrence.due_runs(next_run_at, policy, now);
+    let mut skip_until = restored_at;
+    let mut expiry = None;
+    if due_runs.to_send.first().is_some_and(|slot| now.since(*slot) > GRACE_PERIOD) {
+        // The hold may have been lifted before any node ran schedules.
+        skip_until = skip_until.max(deps.holds.last_lifted_hold().await?);
+        if policy == MissedSlotPolicy::Latest {
+            let classes = send_classes(&deps.required_classes, &schedule).await?;
+            expiry = classes.into_iter().flatten().map(|class| class.expiry).max();
+            skip_until = skip_until.max(Some(now.minus(expiry.unwrap_or_default())));
+        }
+    }
+    let skipped_count = due_runs.to_send.extract_if(.., |slot| Some(*slot) <= skip_until).count();
+    due_runs.missed_count = due_runs.missed_count.saturating_add(u32::try_from(skipped_count).unwrap_or(u32::MAX));
+    let send_result = send_slots(deps, &schedule, &due_runs.to_send, expiry).await;
     if !is_waiting && send_result.as_ref().is_err_and(is_history_fault) {
         let waiting = Schedule { waiting_slot: Some(next_run_at), ..schedule.clone() };
         deps.schedules.write_schedule(&schedule.owner(), &schedule.name, Some(&raw_record), Some(&waiting)).await?;
@@ -254,11 +265,12 @@ struct SlotResult {
 }
 
 /// Submits each slot under its own id. A rejected slot does not block the others. Returns `None` if a slot is to
-/// be retried.
+/// be retried. With `expiry`, a notification expires that long after its slot.
 async fn send_slots(
     deps: &SchedulerDeps,
     schedule: &Schedule,
     slots: &[UnixMs],
+    expiry: Option<Duration>,
 ) -> Result<Option<Vec<SlotResult>>, StoreError> {
     if slots.is_empty() {
         return Ok(Some(Vec::new()));
@@ -278,7 +290,7 @@ async fn send_slots(
     };
     let brands = &deps.loader.load_brands(&caller, references.brands).await?;
     let templates = &deps.loader.load_templates(&caller.owner(), references.templates).await?;
-    let candidates = {
+    let mut candidates = {
         let context = RequestContext { caller: &caller, recipients: &recipients, brands, templates };
         let prepare = |slot: &UnixMs| {
             deps.intake.prepare_derived(DerivedIntent::Slot { schedule: &schedule.name, slot: *slot }, context, &node)
@@ -286,6 +298,12 @@ async fn send_slots(
         let preparations: Vec<_> = slots.iter().map(prepare).collect();
         join_all(preparations).await
     };
+    if let Some(expiry) = expiry {
+        candidates
+            .iter_mut()
+            .zip(slots)
+            .for_each(|(candidate, slot)| candidate.expire_deliveries_by(slot.plus(expiry)));
+    }
     let outcomes = deps.intake.accept(&caller, candidates).await?;
     let now = deps.platform.clock.now();
     let mut slot_results = Vec::with_capacity(slots.len());

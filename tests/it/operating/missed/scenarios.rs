@@ -362,7 +362,7 @@ pub(super) fn skipped_slots() -> Installation {
     site.server.put("/v1/categories/invoices", &json!({"class": "receipt"}));
     site.server.put("/v1/workflows/w", &json!({"category": "invoices", "steps": [send_step(&["email"])]}));
     let cron = (Timestamp::now() + HOUR).strftime("%-M %-H * * *").to_string();
-    let timing = json!({"cron": cron, "time_zone": "UTC"});
+    let timing = json!({"cron": cron, "time_zone": "UTC", "missed": {"policy": "skip"}});
     let trigger = json!({"workflow": "w", "trigger": {"to": {"recipients": ["ann"]}}});
     site.server.put("/v1/schedules/direct", &with(timing.clone(), json!({"notification": receipt(json!({}))})));
     site.server.put("/v1/schedules/workflow", &with(timing, trigger));
