@@ -65,7 +65,7 @@ fn slow_escalates_after_the_delay_or_immediately_if_the_push_fails_or_has_no_dev
 
 /// A 503 defers only the push that got it. A 429 opens the circuit, so the later pushes get no attempt.
 #[test]
-fn slow_an_urgent_workflow_and_an_escalation_send_their_sms_while_the_push_provider_is_down() {
+fn slow_a_workflow_and_an_escalation_send_their_sms_while_the_push_provider_is_down() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     let config = format!(
@@ -85,7 +85,7 @@ fn slow_an_urgent_workflow_and_an_escalation_send_their_sms_while_the_push_provi
         {"name": "opened", "wait_for": {"condition": "steps.push.seen", "timeout": "1s"}},
         {"name": "sms", "if": "not steps.opened.matched", "send": {"channels": ["sms"], "template": "order_shipped"}},
     ]);
-    server.put("/v1/workflows/alert", &json!({"class": "security", "steps": steps}));
+    server.put("/v1/workflows/alert", &json!({"class": "transactional", "steps": steps}));
     let trigger = |key: &str| {
         server.post("/v1/workflows/alert/trigger", key, &json!({"to": {"recipients": ["ann"]}, "data": {"order": 7}}));
     };

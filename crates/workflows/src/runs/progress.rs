@@ -16,7 +16,7 @@ use belfry_core::records::Result;
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::StateName;
 use belfry_domain::workflow::{SendFact, SendProgress};
-use belfry_domain::{Delivery, NotificationId, Priority, State, UnixMs};
+use belfry_domain::{Delivery, NotificationId, State, UnixMs};
 use belfry_service::inbox::InboxService;
 
 use super::record::ActiveRun;
@@ -134,13 +134,9 @@ impl ProgressReader {
         Ok(wait_start)
     }
 
-    /// Returns when the delivery was sent. At high priority the first try counts too, so that a provider's outage does
-    /// not postpone the fallback.
+    /// Returns when the delivery was first tried, so that a provider's outage does not postpone the fallback.
     fn left_at(&self, delivery: &Delivery, now: UnixMs) -> Option<UnixMs> {
         let sent_at = SendProgress::from_deliveries(std::slice::from_ref(delivery)).sent_at;
-        if delivery.lane.priority != Priority::High {
-            return sent_at;
-        }
         let circuit = (self.circuits)().into_iter().find(|circuit| {
             // These block only some deliveries, each of which records that.
             let is_partial = circuit.service.is_some()

@@ -64,7 +64,7 @@ async fn minutes_to_timeout(
 }
 
 #[tokio::test(start_paused = true)]
-async fn at_high_priority_it_starts_at_the_first_attempt_or_when_a_circuit_holds_the_message() {
+async fn it_starts_at_the_first_attempt_or_when_a_circuit_holds_the_message() {
     let outage = Some(CircuitOpenReason::Throttled);
     for (priority, deferral, circuit, expected) in [
         (Priority::High, Some(DeferReason::Pace), None, Some(5)),
@@ -73,7 +73,8 @@ async fn at_high_priority_it_starts_at_the_first_attempt_or_when_a_circuit_holds
         (Priority::High, Some(DeferReason::QuietHours), outage, Some(15)),
         (Priority::High, None, Some(CircuitOpenReason::SenderRefused), None),
         (Priority::High, Some(DeferReason::Cap), None, None),
-        (Priority::Normal, Some(DeferReason::Pace), outage, None),
+        (Priority::Normal, Some(DeferReason::Pace), None, Some(5)),
+        (Priority::Normal, None, outage, Some(5)),
     ] {
         assert_eq!(
             minutes_to_timeout(priority, deferral, circuit).await,
