@@ -39,7 +39,7 @@ async fn run_states(player: &Player, recipient: &str) -> Vec<Value> {
 async fn the_step_that_was_due_at_once_goes_and_the_rest_of_the_run_does_not() {
     for has_worker_run in [false, true] {
         let mut player = start().await;
-        let to = json!({"recipients": [{"id": "ann", "email": "ann@example.com"}, "bob"]});
+        let to = json!({"recipients": [{"id": "ann", "email": "ann@example.com"}, {"id": "bob", "name": "Bob"}]});
         player.step(&format!("POST workflows/w/trigger {}", json!({"to": to}))).await;
         if has_worker_run {
             player.step("do run workflows").await;

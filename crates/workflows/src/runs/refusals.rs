@@ -23,8 +23,8 @@ use super::sends::{PendingSend, Sends};
 pub(super) const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
 /// A step that needs configuration which this node lacks is retried for this long, then fails.
 pub(super) const ROLLOUT_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
-/// How long after its trigger a required step waits for the recipient's profile, which the trigger may have overtaken.
-/// After a loss, every step waits this long, because the mirror may bring the profile back.
+/// How long after its trigger a step waits for the recipient's profile, which the trigger may have overtaken. After a
+/// loss, the mirror may bring the profile back.
 const PROFILE_WAIT: Duration = Duration::from_secs(60);
 const MIN_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(1);
 const MAX_PROFILE_CHECK_DELAY: Duration = Duration::from_secs(5);
@@ -131,7 +131,7 @@ impl Sends {
         }
         let lacks_profile = lacks_address(&problems) && !recipients.has_profile(send.run.recipient());
         let may_have_lost_profile = lacks_profile && send.was_triggered_during(&losses);
-        if lacks_profile && let Some(check_at) = self.next_profile_check(&send, may_have_lost_profile) {
+        if lacks_profile && let Some(check_at) = self.next_profile_check(&send) {
             send.run.retry_at = Some(check_at);
             return Ok(Some(send.run));
         }
@@ -141,13 +141,12 @@ impl Sends {
     }
 
     /// Returns when to look for the recipient's profile again, or `None` if the step does not wait for it any longer.
-    fn next_profile_check(&self, send: &PendingSend, may_be_lost: bool) -> Option<UnixMs> {
-        let is_required = (self.progress.policy)().is_required(&send.send_step()?.1.class);
+    fn next_profile_check(&self, send: &PendingSend) -> Option<UnixMs> {
         let now = self.clock.now();
         let triggered_at = send.run.trigger.state.created_at;
         let deadline = triggered_at.plus(PROFILE_WAIT);
         let delay = now.since(triggered_at).clamp(MIN_PROFILE_CHECK_DELAY, MAX_PROFILE_CHECK_DELAY);
-        ((is_required || may_be_lost) && now < deadline).then(|| now.plus(delay).min(deadline))
+        (now < deadline).then(|| now.plus(delay).min(deadline))
     }
 }
 

@@ -47,6 +47,7 @@ async fn a_recipient_who_is_invalid_or_has_no_address_does_not_block_the_others(
     let harness = Harness::new(&[send("mail", "email", "welcome")]).await;
     let id = harness.start("k", &json!({"to": {"recipients": ["", "unknown", 7, "ann"]}})).await;
     assert_eq!(harness.accepted_ids(), [RunId::new(id, "ann").notification_id("mail")]);
+    harness.advance_time(MINUTE).await;
     let status = harness.status(id).await;
     assert_eq!((status.skipped.invalid, status.runs_without_address), (vec![0, 2], 1));
 }

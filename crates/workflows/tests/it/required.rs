@@ -86,10 +86,13 @@ async fn drop_muted_drops_the_required_items_of_someone_who_has_left() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_required_step_waits_a_minute_for_a_profile_and_then_continues() {
-    let harness =
-        harness_with(&[send("before", "inbox", "welcome"), mail_in("receipt"), send("after", "inbox", "welcome")])
-            .await;
+async fn a_step_waits_a_minute_for_a_profile_and_then_continues() {
+    let harness = harness_with(&[
+        send("before", "inbox", "welcome"),
+        mail_in("transactional"),
+        send("after", "inbox", "welcome"),
+    ])
+    .await;
     let id = harness.start("k", &to(&["early", "late", "never", "cancelled"])).await;
     let outcomes = async |recipient| {
         Vec::from_iter(harness.run(id, recipient).await.explain(&|_| String::new()).iter().map(|step| step.outcome))
@@ -110,12 +113,10 @@ async fn a_required_step_waits_a_minute_for_a_profile_and_then_continues() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_does_not_wait_if_it_is_optional_or_has_a_profile_or_a_usable_channel() {
-    for (class, channels, recipient) in [
-        ("transactional", json!(["email"]), "new"),
-        ("receipt", json!(["sms"]), "ann"),
-        ("receipt", json!(["email", "inbox"]), "new"),
-    ] {
+async fn a_step_does_not_wait_if_it_has_a_profile_or_a_usable_channel() {
+    for (class, channels, recipient) in
+        [("receipt", json!(["sms"]), "ann"), ("receipt", json!(["email", "inbox"]), "new")]
+    {
         let step = json!({"name": "tell", "send": {"class": class, "channels": channels, "template": "welcome"}});
         let harness = harness_with(&[step]).await;
         let id = harness.start("k", &to(&[recipient])).await;

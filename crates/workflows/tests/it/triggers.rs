@@ -141,7 +141,7 @@ async fn a_topic_notification_reaches_those_who_have_an_address() {
     let TriggerOutcome::Created(receipt) = harness.submit("k", TriggerTarget::Topic("doc"), &with_sms).await else {
         panic!("the notification was not accepted");
     };
-    harness.advance_time(Duration::ZERO).await;
+    harness.advance_time(Duration::from_secs(60)).await;
 
     let status = harness.status(receipt.id).await;
     assert_eq!((status.runs, status.runs_without_address), (counts(&[("completed", 2)]), 1));

@@ -303,6 +303,7 @@ async fn a_run_does_not_wait_for_a_message_that_it_did_not_send() {
     let harness = Harness::new(&[send("mail", "email", "welcome"), wait]).await;
     let id = harness.start("k", &to(&["ann", "bob"])).await;
     assert_eq!(harness.outcomes(id).await, ["accepted", "waiting"]);
+    harness.advance_time(MINUTE).await;
     let steps = harness.run(id, "bob").await.explain(&|_| String::new());
     assert_eq!(steps[1].sentence, "click did not wait for `steps.mail.clicked`: no message was sent");
 }

@@ -101,6 +101,7 @@ fn a_person_is_followed_through_two_batches_and_listed_once() {
             json!({"name": "mail", "send": {"channels": ["email"], "template": "digest"}}),
         ],
     );
+    site.server.put("/v1/recipients/nobody", &json!({"name": "No address"}));
     let request = json!({"to": {"recipients": ["ann", "nobody"]}, "data": {"title": "News"}});
     for trigger in [site.trigger(request.clone()), site.trigger(request)] {
         expect_people(&site, &trigger, false, &["nobody missed no_address"]);

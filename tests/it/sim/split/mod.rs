@@ -34,6 +34,8 @@ struct Plan {
     failover_after: Duration,
     /// Counted from the failover.
     heal_after: Duration,
+    /// Added to the split and to the workflow's delay, so that a step comes after its wait for a missing profile.
+    extension: Duration,
 }
 
 impl Plan {
@@ -68,6 +70,7 @@ impl Plan {
             split_at: time_between(1_000, 5_000),
             failover_after: time_between(1_000, 5_000),
             heal_after: time_between(3_000, 15_000),
+            extension: Duration::from_secs(if seed % 3 == 1 { 60 } else { 0 }),
         }
     }
 }

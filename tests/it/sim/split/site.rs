@@ -83,7 +83,8 @@ impl Site {
     /// Returns once the split has healed, every caller is acknowledged and every delivery has ended.
     pub async fn play(self: Arc<Self>, plan: Plan) {
         let sim = &self.world.sim;
-        let steps = json!([{"name": "wait", "delay": "2s"}, {"name": "email", "send": {"channels": ["email"], "template": "t"}}]);
+        let delay = format!("{}s", 2 + plan.extension.as_secs());
+        let steps = json!([{"name": "wait", "delay": delay}, {"name": "email", "send": {"channels": ["email"], "template": "t"}}]);
         let workflow = parse_workflow(WORKFLOW, &json!({"class": "marketing", "steps": steps})).unwrap();
         expect_ready(self.start_node(1, &self.old_side).definitions.save(&owner(), workflow, "key_1"));
         join(self.split_and_heal(&plan), join_all(plan.run.intents.iter().map(|intent| self.call(intent)))).await;
@@ -104,7 +105,7 @@ impl Site {
         self.world.observations().old_primary.as_mut().unwrap().is_cut_off = true;
         sim.sleep(plan.failover_after).await;
         self.start_node(2, &self.new_side);
-        sim.sleep(plan.heal_after).await;
+        sim.sleep(plan.heal_after + plan.extension).await;
 
         self.nodes.lock().unwrap().remove(&1);
         sim.schedule_crash(1, sim.poll_count(1) + 1);
