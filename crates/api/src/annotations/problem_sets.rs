@@ -146,7 +146,7 @@ problem_set! {
     MetricsProblems = COMMON_CODES
 }
 problem_set! {
-    /// Problems of cancelling a notification.
+    /// Problems of cancelling a notification or the runs of a workflow.
     CancelProblems = COMMON_CODES, BODY_CODES, [Code::NotFound]
 }
 problem_set! {

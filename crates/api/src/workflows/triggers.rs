@@ -19,7 +19,7 @@ use super::request::{CancelKeyParameter, ReadOptions, TRIGGER_LIST_PARAMETERS, T
 use super::test_trigger::test_recipient_id;
 use super::trigger_view::{TriggerData, TriggerList, TriggerReceiptView, TriggerView, WorkflowCancellation};
 use crate::annotations::{
-    BodyProblems, Identifier, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems,
+    CancelProblems, Identifier, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems,
 };
 use crate::key_audit::KeyAudit;
 use crate::offload::poll_on_blocking_pool;
@@ -205,7 +205,7 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
     operation_id = "cancel_workflow",
     params(("name" = String, Path, pattern = "^[a-z0-9][a-z0-9._-]{0,63}$")),
     request_body = NewWorkflowCancellation,
-    responses((status = 200, description = "The cancellation is stored.", body = WorkflowCancellation), BodyProblems),
+    responses((status = 200, description = "The cancellation is stored.", body = WorkflowCancellation), CancelProblems),
     security(("key" = []))
 )]
 pub(crate) async fn cancel(
