@@ -73,6 +73,7 @@ async fn a_skipped_row_shows_how_its_columns_are_read() {
         ("", vec!["amount", "due"]),
         ("bob@example.com,8,\"12,50\",25/04/2027,no", vec![]),
         ("bob,8,\"12,50\",25/04/2027,yes", vec![]),
+        ("bob,8,12.50,04/25/2027,yes\ncy@example.com,9,\"12,50\",25/04/2027,yes", vec![]),
     ] {
         let response = upload(&app, &path, CSV, &format!("{ann}{bob}")).await.json();
         let warnings = response["warnings"].as_array().into_iter().flatten();

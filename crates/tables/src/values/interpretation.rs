@@ -70,4 +70,10 @@ impl<C: Copy + PartialEq> ConventionEvidence<C> {
     pub fn convention(&self) -> Option<C> {
         self.implied_convention.filter(|_| !self.is_conflicting)
     }
+
+    /// Like [`Self::convention`], but `weaker` decides if these cells imply none.
+    #[must_use]
+    pub fn convention_or(&self, weaker: Option<&Self>) -> Option<C> {
+        if self.implied_convention.is_some() { self.convention() } else { weaker?.convention() }
+    }
 }

@@ -27,7 +27,6 @@ const NON_BOOLEAN_COLUMN_WORDS: &[&str] =
 /// `(first line number, line count)` of the cells that have a given problem.
 type Occurrences = Option<(u64, u64)>;
 
-#[derive(Clone)]
 pub(super) struct ColumnProfile {
     name: String,
     decimal_mark: ConventionEvidence<DecimalMark>,
@@ -37,6 +36,8 @@ pub(super) struct ColumnProfile {
     formula_errors: Occurrences,
     garbled_cells: Occurrences,
     rounded_numbers: Occurrences,
+    /// The cells of rows that are not sent. They may be malformed, so they decide a format only if the others do not.
+    skipped: Option<Box<Self>>,
 }
 
 impl ColumnProfile {
@@ -51,17 +52,13 @@ impl ColumnProfile {
             formula_errors: None,
             garbled_cells: None,
             rounded_numbers: None,
+            skipped: None,
         }
     }
 
-    /// Takes a cell of a row that is not sent. It shows the column's formats like any other, but causes no warning.
+    /// Takes a cell of a row that is not sent. It causes no warning.
     pub fn observe_skipped(&mut self, line: u64, cell: &str) {
-        let mut observed = self.clone();
-        observed.observe(line, cell);
-        observed.decimal_mark.ambiguous_line_and_count = self.decimal_mark.ambiguous_line_and_count;
-        observed.date_order.ambiguous_line_and_count = self.date_order.ambiguous_line_and_count;
-        self.decimal_mark = observed.decimal_mark;
-        self.date_order = observed.date_order;
+        self.skipped.get_or_insert_with(|| Box::new(Self::new(&self.name))).observe(line, cell);
     }
 
     /// Updates the profile with one cell of the column.
@@ -114,10 +111,12 @@ impl ColumnProfile {
             (self.garbled_cells, GARBLED_TEXT_WARNING),
             (self.rounded_numbers, ROUNDED_NUMBER_WARNING),
         ];
+        let skipped = self.skipped.as_deref();
+        let implied_mark = self.decimal_mark.convention_or(skipped.map(|skipped| &skipped.decimal_mark));
+        let implied_order = self.date_order.convention_or(skipped.map(|skipped| &skipped.date_order));
         // A workbook's numeric cells always use a decimal point, so a decimal comma is inferred only for delimited
         // text.
-        let inferred_mark =
-            self.decimal_mark.convention().filter(|mark| separator.is_some() || *mark == DecimalMark::Point);
+        let inferred_mark = implied_mark.filter(|mark| separator.is_some() || *mark == DecimalMark::Point);
         let decimal_mark = options.decimal_mark.or(inferred_mark).unwrap_or_else(|| {
             // Spreadsheets separate cells with semicolons in the countries that write a decimal comma.
             let (mark, warning) = match separator {
@@ -130,7 +129,7 @@ impl ColumnProfile {
         if decimal_mark == DecimalMark::Comma && self.decimal_mark.ambiguous_line_and_count.is_some() {
             formats.decimal_comma.push(column_index);
         }
-        match options.date_order.or(self.date_order.convention()) {
+        match options.date_order.or(implied_order) {
             _ if self.date_order.ambiguous_line_and_count.is_none() && options.date_order.is_none() => {}
             Some(DateOrder::DayFirst) => formats.day_first.push(column_index),
             Some(DateOrder::MonthFirst) => formats.month_first.push(column_index),
