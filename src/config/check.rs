@@ -30,6 +30,13 @@ pub(super) fn check(
     validator.check_nonzero_and_nonempty_values(config);
     validator.check_log_level(&config.log.level);
     validator.check_redis(&config.store.redis);
+    // Inferring Redis would start an installation that has used SQLite so far on an empty store.
+    let is_set = |key| origin_of(key) != Origin::Default;
+    if is_set("store.redis.url") && !is_set("store.kind") && !validator.has_problem("store.redis.url") {
+        let message = "is set, but store.kind is not, so each node would have its own SQLite store and send its own copy \
+                       of a repeated request. Set store.kind = \"redis\", or remove the URL";
+        validator.report("store.redis.url", message);
+    }
     for (kind, channel) in &config.channels {
         validator.check_channel(config, *kind, channel);
     }

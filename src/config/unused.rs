@@ -7,7 +7,7 @@ use belfry_core::ports::journal::SinkEventKind;
 use belfry_domain::ChannelKind;
 
 use super::layers::find;
-use super::{Config, ConfigWarning, Origin, StoreKind};
+use super::{Config, ConfigWarning, StoreKind};
 
 /// The configuration file that `init` writes. It is not read automatically: `--config` or `BELFRY_CONFIG` must name it.
 pub const CONVENTIONAL_CONFIG_FILE: &str = "belfry.toml";
@@ -67,8 +67,7 @@ impl UnusedSettings<'_> {
     fn check_stores(&mut self) {
         let config = self.config;
         if config.store.kind == StoreKind::Sqlite {
-            let is_set = |key: &str| config.origin(key) != Origin::Default;
-            if self.is_given("store.redis.url") || is_set("store.redis.url") && !is_set("store.kind") {
+            if self.is_given("store.redis.url") {
                 let reason = "store.kind is \"sqlite\", so every node has its own store and sends its own copy of a \
                               repeated request. Set store.kind = \"redis\", or remove the URL";
                 self.warn("store.redis.url".into(), reason, true);

@@ -273,11 +273,13 @@ fn slow_the_dashboard_has_every_node_s_warnings_also_after_a_reload() {
 }
 
 #[test]
-fn a_redis_url_without_the_store_kind_is_logged_shown_and_fails_doctor() {
+fn a_redis_url_beside_sqlite_is_logged_shown_and_fails_doctor() {
     let [port] = free_ports();
     let listen = format!("127.0.0.1:{port}");
     let env = [("BELFRY__HTTP__LISTEN", listen.as_str()), ("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY)];
-    let env_with_url = [&env[..], &[("BELFRY__STORE__REDIS__URL", "redis://127.0.0.1:6379")]].concat();
+    let env_with_url =
+        [&env[..], &[("BELFRY__STORE__KIND", "sqlite"), ("BELFRY__STORE__REDIS__URL", "redis://127.0.0.1:6380")]]
+            .concat();
     let node = Node::start(&[], port, &env_with_url);
     let warning = &node.overview(&node.sign_in())["nodes"][0]["warnings"][0];
     assert!(warning["text"].as_str().unwrap().starts_with("store.redis.url has no effect"), "{warning}");

@@ -126,6 +126,7 @@ fn a_url_in_a_variable_may_hold_a_password_which_is_never_displayed() {
     let [redis, smtp, imap, broker] =
         ["redis", "smtp", "imaps", "rediss"].map(|scheme| format!("{scheme}://ann:{ENCODED_PASSWORD}@example.com"));
     let config = Config::load(&sources_with_env(&[
+        ("BELFRY__STORE__KIND", "redis"),
         ("BELFRY__STORE__REDIS__URL", &redis),
         ("BELFRY__PROVIDERS__MAIN__KIND", "smtp"),
         ("BELFRY__PROVIDERS__MAIN__FROM", "shop@example.com"),

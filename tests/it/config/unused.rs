@@ -16,8 +16,6 @@ fn a_setting_is_reported_until_its_feature_is_on() {
     let dir = ConfigDir::new();
     let source = "sources.s = { transport = 't', from = 'events' }";
     for (text, key, is_serious, fix) in [
-        ("store.redis.url = 'redis://db'", "store.redis.url", true, "store.kind = 'redis'"),
-        ("store.redis.url = 'redis://127.0.0.1:6379'", "store.redis.url", true, "store.kind = 'redis'"),
         ("store.redis.durability = 'fsync'", "store.redis.durability", false, "store.kind = 'redis'"),
         ("history.move_after = '1h'", "history.move_after", false, "history.url = 'postgres://db/belfry'"),
         ("archive.rotate_mib = 1", "archive.rotate_mib", false, "archive.path = 'archive'"),
@@ -102,5 +100,15 @@ fn variables_that_leave_a_node_on_its_own_store_are_reported() {
     ] {
         let expected = Vec::from_iter(expected.map(|(key, is_serious)| (key.to_owned(), is_serious)));
         assert_eq!(warned_keys(&Config::load(&sources_with_env(&env)).unwrap()), expected, "{env:?}");
+    }
+}
+
+#[test]
+fn a_redis_url_needs_the_store_kind() {
+    let dir = ConfigDir::new();
+    for url in ["store.redis.url = 'redis://db'", "store.redis.url = 'redis://127.0.0.1:6379'"] {
+        let error = dir.load(url).map(drop).unwrap_err().to_string();
+        assert!(error.contains("is set, but store.kind is not"), "{error}");
+        assert_eq!(dir.load(&format!("{url}\nstore.kind = 'redis'")).unwrap().warnings(), []);
     }
 }

@@ -431,7 +431,7 @@ fn ca_file_without_certificates_is_rejected_at_load() {
         ("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", "contains an invalid certificate"),
     ] {
         let file = dir.write_file("ca.pem", content);
-        let text = format!("[store.redis]\nurl = \"rediss://h\"\nca_file = {file:?}\n");
+        let text = format!("store.kind = 'redis'\n[store.redis]\nurl = \"rediss://h\"\nca_file = {file:?}\n");
         let errors = dir.load(&text).map(|_| ()).expect_err(content);
         assert_eq!(errors.problems.len(), 1, "{errors}");
         assert!(
