@@ -66,8 +66,9 @@ struct TrackedLoss {
 impl TrackedLoss {
     fn describe(&self) -> String {
         format!(
-            "The store has lost acknowledged writes from {} until {}. Messages, cancellations and opt-outs from \
-             that period may be gone, so repeat those requests. See docs/restore.md#redis-went-back.",
+            "The store has lost acknowledged writes from {} until {}. Messages, cancellations, opt-outs, revocations \
+             and erasures from that period may be gone, so repeat those requests. See \
+             docs/restore.md#redis-went-back.",
             self.period.describe_start(),
             self.period.until.to_rfc3339()
         )
