@@ -33,7 +33,8 @@ export interface paths {
         };
         /**
          * Get metrics
-         * @description In OpenMetrics text format. Label values come from fixed sets only.
+         * @description In OpenMetrics text format. Label values come from fixed sets only. A request that came through a proxy, as
+         *     `X-Forwarded-For` or `Forwarded` shows, needs a key of the tenant `default` with the `read` permission.
          */
         get: operations["metrics"];
         put?: never;
@@ -5601,10 +5602,10 @@ export interface components {
             from: string;
         };
         /**
-         * @description `skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again.
+         * @description `latest`: the latest missed run is sent, unless its class's expiry has passed since its time. `skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again.
          * @enum {string}
          */
-        MissedPolicy: "skip" | "catch_up";
+        MissedPolicy: "latest" | "skip" | "catch_up";
         /** @description How to handle runs missed while no node was running. */
         MissedRuns: {
             /**
@@ -6050,7 +6051,7 @@ export interface components {
              *     active.
              */
             enabled?: boolean;
-            /** @description How to handle runs missed while no node was running. By default they are skipped. */
+            /** @description How to handle runs missed while no node was running. The default policy is `latest`. */
             missed?: components["schemas"]["MissedRuns"];
             /** @description What each run sends. Required unless `workflow` is set. */
             notification?: components["schemas"]["ScheduledNotification"];
@@ -8296,7 +8297,7 @@ export interface components {
             key?: string;
             /**
              * Format: int32
-             * @description The batch closes as soon as it has this many items. Defaults to 100.
+             * @description The batch closes as soon as it has this many items. Defaults to 100, or to 1,000 with a cron window.
              */
             max_items?: number;
             /** @description Also batches the items of an earlier batch step that has an `if`. Implied by `windows`. */
@@ -9221,7 +9222,7 @@ export interface components {
     parameters: never;
     requestBodies: never;
     headers: {
-        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `reply_to_needs_smtputf8`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `guests_share_email`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `missed_runs_skipped`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, `email_clipped`, `tracked_url`, `sms_character`, `id_is_not_recipient`, `topic_read_early`, `replace_forgets_exits`, `address_changed`, `optional_class`, `quiet_hours_past_expiry`, and more may be added. */
+        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `reply_to_needs_smtputf8`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, `email_clipped`, `tracked_url`, `sms_character`, `id_is_not_recipient`, `topic_read_early`, `replace_forgets_exits`, `address_changed`, `optional_class`, `quiet_hours_past_expiry`, and more may be added. */
         "Belfry-Warning": string;
         /** @description The API key's remaining allowance on this node. Present if rate limiting is configured and the request was counted or exceeded the limit. */
         RateLimit: string;
@@ -9265,13 +9266,22 @@ export interface operations {
             /** @description All metrics. */
             200: {
                 headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
                 };
                 content: {
                     "application/openmetrics-text": string;
                 };
             };
-            400: components["responses"]["bad_parameter"];
+            400: components["responses"]["bad_parameter.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable.metered"];
         };
     };
     apprise: {
@@ -17399,6 +17409,7 @@ export interface operations {
             400: components["responses"]["bad_parameter-invalid_json-bad_body.metered"];
             401: components["responses"]["unauthenticated"];
             403: components["responses"]["forbidden.metered"];
+            404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];

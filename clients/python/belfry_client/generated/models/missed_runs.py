@@ -15,8 +15,8 @@ class MissedRuns:
     """How to handle runs missed while no node was running.
 
     Attributes:
-        policy (str): `skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is
-            running again.
+        policy (str): `latest`: the latest missed run is sent, unless its class's expiry has passed since its time.
+            `skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again.
         most (int | Unset): With `catch_up`: the maximum number of most recent missed runs to send. Runs older than 7
             days are never sent.
     """

@@ -23,7 +23,8 @@ class WorkflowBatch:
         drop_muted (bool | Unset): Leaves out the items whose topics the recipient has all muted or left, unless the
             trigger named the recipient.
         key (str | Unset): A template such as `{{ data.document }}`.
-        max_items (int | Unset): The batch closes as soon as it has this many items. Defaults to 100.
+        max_items (int | Unset): The batch closes as soon as it has this many items. Defaults to 100, or to 1,000 with a
+            cron window.
         rebatch (bool | Unset): Also batches the items of an earlier batch step that has an `if`. Implied by `windows`.
         window (str | Unset): A duration, or a time of day or cron expression in the recipient's time zone. `windows`
             overrides it.

@@ -29,6 +29,41 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_400
 
+    if response.status_code == 401:
+        response_401 = Problem.from_dict(response.json())
+
+        return response_401
+
+    if response.status_code == 403:
+        response_403 = Problem.from_dict(response.json())
+
+        return response_403
+
+    if response.status_code == 405:
+        response_405 = Problem.from_dict(response.json())
+
+        return response_405
+
+    if response.status_code == 406:
+        response_406 = Problem.from_dict(response.json())
+
+        return response_406
+
+    if response.status_code == 429:
+        response_429 = Problem.from_dict(response.json())
+
+        return response_429
+
+    if response.status_code == 500:
+        response_500 = Problem.from_dict(response.json())
+
+        return response_500
+
+    if response.status_code == 503:
+        response_503 = Problem.from_dict(response.json())
+
+        return response_503
+
     if client.raise_on_unexpected_status:
         raise errors.UnexpectedStatus(response.status_code, response.content)
     else:
@@ -46,11 +81,14 @@ def _build_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
 def sync_detailed(
     *,
-    client: AuthenticatedClient | Client,
+    client: AuthenticatedClient,
 ) -> Response[Problem | str]:
     """Get metrics
 
-     In OpenMetrics text format. Label values come from fixed sets only.
+     In OpenMetrics text format. Label values come from fixed sets only. A request that came through a
+    proxy, as
+    `X-Forwarded-For` or `Forwarded` shows, needs a key of the tenant `default` with the `read`
+    permission.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -71,11 +109,14 @@ def sync_detailed(
 
 def sync(
     *,
-    client: AuthenticatedClient | Client,
+    client: AuthenticatedClient,
 ) -> Problem | str | None:
     """Get metrics
 
-     In OpenMetrics text format. Label values come from fixed sets only.
+     In OpenMetrics text format. Label values come from fixed sets only. A request that came through a
+    proxy, as
+    `X-Forwarded-For` or `Forwarded` shows, needs a key of the tenant `default` with the `read`
+    permission.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -92,11 +133,14 @@ def sync(
 
 async def asyncio_detailed(
     *,
-    client: AuthenticatedClient | Client,
+    client: AuthenticatedClient,
 ) -> Response[Problem | str]:
     """Get metrics
 
-     In OpenMetrics text format. Label values come from fixed sets only.
+     In OpenMetrics text format. Label values come from fixed sets only. A request that came through a
+    proxy, as
+    `X-Forwarded-For` or `Forwarded` shows, needs a key of the tenant `default` with the `read`
+    permission.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -115,11 +159,14 @@ async def asyncio_detailed(
 
 async def asyncio(
     *,
-    client: AuthenticatedClient | Client,
+    client: AuthenticatedClient,
 ) -> Problem | str | None:
     """Get metrics
 
-     In OpenMetrics text format. Label values come from fixed sets only.
+     In OpenMetrics text format. Label values come from fixed sets only. A request that came through a
+    proxy, as
+    `X-Forwarded-For` or `Forwarded` shows, needs a key of the tenant `default` with the `read`
+    permission.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
