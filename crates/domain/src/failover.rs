@@ -43,7 +43,7 @@ impl FailoverCause {
 pub struct FailoverTarget {
     pub provider: String,
     pub cause: FailoverCause,
-    /// Whether the delivery's class has `failover_after_unknown`, or an operator has accepted the risk of a duplicate.
+    /// Whether the delivery's class or an operator accepts the risk of a duplicate, or waiting would not avoid it.
     pub allowed_after_unknown: bool,
 }
 

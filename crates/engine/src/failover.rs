@@ -10,6 +10,7 @@ use belfry_core::policy::{Policy, Route};
 use belfry_core::ports::deliveries::Claim;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::{FailoverCause, FailoverTarget, SlownessTracker, choose_weighted, is_provider_failure};
+use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, pause};
 use parking_lot::{Mutex, MutexGuard};
@@ -233,8 +234,12 @@ impl Failover<'_> {
             .filter(|(_, penalties)| *penalties == lowest_penalties)
             .map(|(peer, _)| (&peer.provider, peer.weight));
         let provider = choose_weighted(best_peers, self.delivery.notification)?.clone();
-        let allowed_after_unknown =
-            rules.failover_after_unknown || self.current_route().is_some_and(|route| route.diverts_unconfirmed);
+        // A provider that cannot recognise a repeat risks the same duplicate, so it is not worth waiting for.
+        let current = &self.delivery.lane.provider;
+        let protection = policy.providers.get(current).map(|provider| provider.adapter.duplicate_protection());
+        let allowed_after_unknown = rules.failover_after_unknown
+            || self.current_route().is_some_and(|route| route.diverts_unconfirmed)
+            || (protection == Some(DuplicateProtection::None) && !engine.is_healthy(current));
         Some(FailoverTarget { provider, cause, allowed_after_unknown })
     }
 }

@@ -33,7 +33,7 @@ fn run_and_check(
 }
 
 #[test]
-fn slow_failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() {
+fn slow_failover_after_an_unknown_outcome_happens_only_if_the_class_and_the_provider_allow_it() {
     let rules = AdmissionRules { failover_after_unknown: true, ..AdmissionRules::default() };
     let mut causes = BTreeSet::new();
     let expected_causes = [FailoverCause::NotAccepted, FailoverCause::AfterUnknown, FailoverCause::CircuitOpen].into();
@@ -45,7 +45,7 @@ fn slow_failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() 
         let rules = ["code", "marketing"].map(|class| (class.to_owned(), rules.clone())).into();
         for delivery in run_and_check(random_plan(seed, None), rules, Duration::ZERO).1.concat() {
             for (index, entry) in delivery.timeline.entries.iter().enumerate() {
-                let TimelineEvent::FailedOver { cause, .. } = entry.event else { continue };
+                let TimelineEvent::FailedOver { cause, ref from, .. } = entry.event else { continue };
                 let mut earlier_timeline = delivery.timeline.clone();
                 earlier_timeline.entries.truncate(index);
                 assert_eq!(
@@ -53,7 +53,10 @@ fn slow_failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() 
                     cause == FailoverCause::AfterUnknown,
                     "seed {seed}: {delivery:?}"
                 );
-                assert!(cause != FailoverCause::AfterUnknown || delivery.class == "code", "seed {seed}: {delivery:?}");
+                // `texts` can look a message up.
+                let may_move =
+                    delivery.class == "code" || (from != "texts" && !classes()[&delivery.class].is_at_most_once());
+                assert!(cause != FailoverCause::AfterUnknown || may_move, "seed {seed}: {delivery:?}");
                 causes.insert(cause);
             }
         }

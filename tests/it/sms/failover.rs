@@ -113,3 +113,29 @@ fn slow_a_failing_provider_opens_its_circuit_and_its_retry_after_still_applies_a
         assert!(server.metrics().contains("belfry_circuits_opened_total{provider=\"a\",why=\"failing\"} 1"));
     });
 }
+
+#[test]
+fn a_receipt_that_may_have_arrived_leaves_an_open_circuit_unless_its_provider_deduplicates() {
+    for (settings, state, provider) in [("", "accepted", "b"), ("idempotency_window = '1d'", "deferred", "a")] {
+        let runtime = Runtime::new().unwrap();
+        let (provider_a, provider_b) = (HttpStub::start(&runtime), HttpStub::start(&runtime));
+        let config = two_provider_config(&provider_a.url, &provider_b.url)
+            .replace("'{text}' }", "'{text}', id = '{id}' }")
+            .replace("[providers.b]", &format!("{settings}\n[providers.b]"));
+        let server = LiveServer::start(runtime, &config, &[]);
+        for index in 0..4 {
+            let id = server.send(&index.to_string(), &sms_request("marketing", ANN_PHONE, "Hello"));
+            provider_a.next_request().respond(503, &json!({}));
+            expect_final_state(&server, &id, "unknown");
+        }
+
+        let id = server.send("receipt", &sms_request("receipt", ANN_PHONE, "Hello"));
+        provider_a.next_request().respond(503, &json!({}));
+
+        if provider == "b" {
+            provider_b.next_request().respond(200, &json!({}));
+        }
+        server
+            .wait_for_deliveries(&id, state, |delivery| delivery["state"] == state && delivery["provider"] == provider);
+    }
+}
