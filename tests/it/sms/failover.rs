@@ -139,3 +139,17 @@ fn a_receipt_that_may_have_arrived_leaves_an_open_circuit_unless_its_provider_de
             .wait_for_deliveries(&id, state, |delivery| delivery["state"] == state && delivery["provider"] == provider);
     }
 }
+
+#[test]
+fn a_waiting_message_moves_when_its_provider_leaves_the_channel() {
+    let config =
+        |name| format!("[providers]\na.kind = 'outbox'\nb.kind = 'outbox'\n[channels.sms]\nproviders = ['{name}']\n");
+    let server = LiveServer::start(Runtime::new().unwrap(), &config("a"), &[]);
+    let (_, pause) = server.call("POST", "/v1/pauses", None, Some(&json!({"what": "all", "forced": true})));
+    let id = server.send("k", &sms_request("receipt", ANN_PHONE, "Hello"));
+
+    server.reload(&config("b"));
+
+    assert_eq!(server.call("DELETE", &format!("/v1/pauses/{}", pause["id"].as_str().unwrap()), None, None).0, 204);
+    assert_eq!(expect_final_state(&server, &id, "accepted")["provider"], "b");
+}

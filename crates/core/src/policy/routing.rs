@@ -213,7 +213,7 @@ impl Policy {
     /// call. A delivery also keeps the outbox provider, which its environment's rule may have selected.
     #[must_use]
     pub fn is_off_route(&self, delivery: &Delivery, subject: RouteSubject<'_>) -> bool {
-        self.route_rules.contains_key(&delivery.channel)
+        self.provider_lists(delivery.channel).next().is_some()
             && !includes_provider(self.route_providers(delivery.channel, subject), &delivery.lane.provider)
             && delivery.lane.provider != OUTBOX_PROVIDER
             && !delivery.this_send_may_have_arrived()
