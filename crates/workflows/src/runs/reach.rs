@@ -6,7 +6,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_domain::ending::{Ending, MissCause, Subject, UnsentStep, unsent_steps};
 use belfry_domain::workflow::{RunEnd, RunId};
-use belfry_domain::{NotificationId, UnixMs};
+use belfry_domain::{ChannelKind, NotificationId, UnixMs};
 use futures::future::try_join_all;
 
 use super::views::{RunView, Runs};
@@ -60,6 +60,8 @@ struct Finding {
     /// `None` while it waits.
     ending: Option<Ending>,
     sentence: String,
+    /// An inbox message that is not seen yet. It keeps a run from being reported as missed, but has reached nobody.
+    is_unread: bool,
 }
 
 struct MessageFindings {
@@ -69,18 +71,23 @@ struct MessageFindings {
 }
 
 impl Finding {
+    const fn new(ending: Option<Ending>, sentence: String) -> Self {
+        Self { ending, sentence, is_unread: false }
+    }
+
     fn without_record(what: &str) -> Self {
-        Self { ending: Some(Ending::Unknown), sentence: format!("The record of the {what} has expired.") }
+        Self::new(Some(Ending::Unknown), format!("The record of the {what} has expired."))
     }
 }
 
 /// Returns `None` if the person was reached.
 fn summarize(findings: &[Finding]) -> Option<Unreached> {
-    let kind = match Ending::best(findings.iter().map(|finding| finding.ending)) {
+    let kind = match Ending::best(findings.iter().filter(|finding| !finding.is_unread).map(|finding| finding.ending)) {
         Some(Ending::Reached) => return None,
         None => UnreachedKind::Pending,
         Some(Ending::Unknown) => UnreachedKind::Unknown,
         Some(Ending::Missed(cause)) => UnreachedKind::Missed(cause),
+        Some(Ending::NotWanted) if findings.iter().any(|finding| finding.is_unread) => UnreachedKind::Pending,
         Some(Ending::NotWanted) => UnreachedKind::NotWanted,
     };
     let sentences = Vec::from_iter(findings.iter().map(|finding| finding.sentence.as_str()));
@@ -93,7 +100,7 @@ fn step_findings(run: &RunView, unsent: &[&UnsentStep<'_>], format_time: FormatT
     let mut findings = Vec::new();
     for step in &steps {
         if let Some(unsent) = unsent.iter().find(|unsent| unsent.step == step.step) {
-            findings.push(Finding { ending: Some(unsent.ending), sentence: format!("Step {}.", step.sentence) });
+            findings.push(Finding::new(Some(unsent.ending), format!("Step {}.", step.sentence)));
         }
     }
     let ending = run.state.end().and_then(|end| Subject::RemainingSteps(end).ending());
@@ -105,7 +112,7 @@ fn step_findings(run: &RunView, unsent: &[&UnsentStep<'_>], format_time: FormatT
         };
         let sentence = last_step
             .map_or_else(|| format!("The run is {}.", run.state_name), |step| format!("Step {}.", step.sentence));
-        findings.push(Finding { ending, sentence });
+        findings.push(Finding::new(ending, sentence));
     }
     findings
 }
@@ -218,11 +225,15 @@ impl Runs {
         let mut is_withdrawn = false;
         for (delivery, ending) in context.deliveries(&record) {
             is_withdrawn |= delivery.is_withdrawn();
-            findings.push(Finding { ending, sentence: format!("{}: {}", delivery.channel, delivery.explain_state()) });
+            let is_unread = delivery.channel == ChannelKind::Inbox
+                && ending == Some(Ending::Reached)
+                && !delivery.is_current_send_seen();
+            let state = if is_unread { "It has not been seen.".to_owned() } else { delivery.explain_state() };
+            findings.push(Finding { ending, sentence: format!("{}: {state}", delivery.channel), is_unread });
         }
         for (channel, reason) in record.notification.workflow.iter().flat_map(|origin| &origin.skipped_channels) {
             let sentence = format!("Not sent by {channel}: {}.", reason.description());
-            findings.push(Finding { ending: Subject::SkippedChannel(*reason).ending(), sentence });
+            findings.push(Finding::new(Subject::SkippedChannel(*reason).ending(), sentence));
         }
         Ok(Some(MessageFindings { findings, is_withdrawn }))
     }

@@ -152,3 +152,19 @@ fn the_reason_names_a_missing_profile_and_a_refused_field() {
     let list = site.server.get(&format!("{trigger}/runs?reached=false")).to_string();
     assert!(list.contains("/content/sms is required") && list.contains("No recipient is stored"), "{list}");
 }
+
+#[test]
+fn an_inbox_message_reaches_a_person_once_it_is_seen_and_is_no_miss_before() {
+    let site = Installation::new("[channels.inbox]\nproviders = ['box']\n[providers.box]\nkind = 'inbox'\n");
+    site.define("security", &[send_step(&["email", "inbox"])]);
+    let trigger = site.trigger(json!({"to": {"recipients": ["ann", "new"]}}));
+    expect_people(&site, &trigger, false, &["new pending"]);
+
+    site.define("security", &[send_step(&["inbox"])]);
+    let trigger = site.trigger(json!({"to": {"recipients": ["bob"]}}));
+    site.wait_for("/v1/inbox/bob", "/unread", 1);
+    expect_people(&site, &trigger, false, &["bob pending"]);
+    site.post("/v1/inbox/bob/mark-all", &json!({"state": "read"}));
+    expect_people(&site, &trigger, true, &["bob"]);
+    site.expect_reported("", "");
+}
