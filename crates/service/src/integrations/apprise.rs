@@ -226,12 +226,17 @@ impl AppriseRequest {
             if format == "html" { build_content(&html_to_text(body), Some(body)) } else { build_content(body, None) };
         content.insert("attachments".into(), Value::Array(files));
         let fingerprint_json = content_hashes_json(&content);
-        let rendered = (format == "markdown" && body.len() <= plain::MAX_HTML_BYTES).then(|| markdown::to_html(body));
+        let rendered = (format == "markdown").then(|| markdown::to_html(body));
         if let Some(html) = rendered.as_deref().or((format == "html").then_some(body)) {
             // If the HTML is too large or complex to lay out, its tags are only stripped.
             let text = plain::is_simple(html).then(|| plain::from_html(html)).flatten();
             content.extend(match text {
                 Some(text) => build_content(text.trim_end(), Some(html)),
+                // Markdown's HTML could outgrow the limit on bodies.
+                None if rendered.is_some() => build_content(
+                    &markdown::to_text(body),
+                    Some(html).filter(|html| html.len() <= plain::MAX_HTML_BYTES),
+                ),
                 None => build_content(&html_to_text(html), Some(html)),
             });
         }
@@ -327,6 +332,17 @@ mod tests {
             assert_eq!(message.content[field], "db_1 is down\nowner: <none>, log <https://x.example/l>", "{field}");
         }
         assert_eq!(message.fingerprint_json, parse_message(&json!({"body": body})).fingerprint_json);
+    }
+
+    #[test]
+    fn long_markdown_loses_its_marks_and_keeps_its_links() {
+        for (line_count, has_html) in [(1_000, true), (10_000, false)] {
+            let body = "**down** [log](https://x.example/l)\n".repeat(line_count);
+            let content = parse_message(&json!({"format": "markdown", "body": body})).content;
+            let text = content["text"].as_str().unwrap();
+            assert!(text.trim_end().lines().eq(std::iter::repeat_n("down log <https://x.example/l>", line_count)));
+            assert_eq!(content.contains_key("html"), has_html);
+        }
     }
 
     #[test]
