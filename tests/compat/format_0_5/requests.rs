@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, PASSWORD, expect_str};
 use crate::installation::Installation;
+use crate::wait::wait_for;
 
 /// Returns the path of the resource, which is the same for the same key.
 pub fn create(api: &Api, path: &str, key: &str, body: Value) -> String {
@@ -74,6 +75,18 @@ pub fn message_sequence(api: &Api, round: usize) {
     assert_eq!(api.get("/v1/inbox/yuri")["unread"], 3 - round, "round {round}");
 }
 
+/// Also resumes it, if a restore has paused it since it was prepared.
+fn run_prepared_broadcast(api: &Api, path: &str) -> Value {
+    api.call(&format!("POST {path}/start"), Value::Null);
+    wait_for("the broadcast to be done", || {
+        let broadcast = api.get(path);
+        if broadcast["state"] == "paused" && broadcast["why"] == "restored" {
+            api.call(&format!("POST {path}/resume"), Value::Null);
+        }
+        if broadcast["state"] == "done" { Ok(broadcast) } else { Err(broadcast["state"].to_string()) }
+    })
+}
+
 /// Round 0 prepares a broadcast for each round, and then gives its recipient's id to someone else.
 pub fn deletion_note(api: &Api, round: usize) {
     let request =
@@ -87,8 +100,7 @@ pub fn deletion_note(api: &Api, round: usize) {
         api.call("DELETE /v1/recipients/reused", Value::Null);
         api.call("PUT /v1/recipients/reused", json!({"email": "second@example.com"}));
     }
-    api.call(&format!("POST {}/start", paths[round]), Value::Null);
-    let broadcast = api.wait_for_value(&paths[round], "/state", "done");
+    let broadcast = run_prepared_broadcast(api, &paths[round]);
     assert_eq!(broadcast["progress"]["refused"], 1, "round {round}: {broadcast}");
 }
 
@@ -106,9 +118,11 @@ pub fn audience_brand(api: &Api, round: usize) {
             api.call(&format!("PUT {path}/audience"), json!({"recipients": {"topic": "studio-news"}}));
         }
     }
-    assert_eq!(api.get(&paths[round])["audience"]["recipients"], json!({"topic": "studio-news"}), "round {round}");
-    api.call(&format!("POST {}/start", paths[round]), Value::Null);
-    let broadcast = api.wait_for_value(&paths[round], "/state", "done");
+    // Only a `ready` broadcast shows its upload.
+    let prepared = api.get(&paths[round]);
+    let shows_topic = prepared["audience"]["recipients"] == json!({"topic": "studio-news"});
+    assert!(shows_topic || (round == 2 && prepared["why"] == "restored"), "round {round}: {prepared}");
+    let broadcast = run_prepared_broadcast(api, &paths[round]);
     let found = api.get(&format!("/v1/notifications?brand=studio&group={}", expect_str(&broadcast["id"])));
     assert_eq!(found["data"].as_array().unwrap().len(), 1, "round {round}: {broadcast}");
 }
