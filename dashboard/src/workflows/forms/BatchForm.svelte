@@ -62,8 +62,7 @@
 />
 <TextField
   label="Maximum items"
-  placeholder="100"
-  hint="A full batch closes at once."
+  hint="A full batch closes at once. The default is 100, or 1,000 if it closes at a set time."
   {...copy.number("batch.max_items")}
 />
 <ConditionField
