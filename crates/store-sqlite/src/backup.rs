@@ -189,10 +189,30 @@ fn prepare_for_restore(path: &Path) -> io::Result<()> {
     }
     let conn = Connection::open(path).map_err(io::Error::other)?;
     schema::prepare_file(&conn, "the backup").map_err(io::Error::other)?;
-    if let Err(damage) = check_integrity(path)
-        && (conn.execute_batch("REINDEX").is_err() || check_integrity(path).is_err())
-    {
-        return Err(io::Error::other(format!("the backup is damaged: {damage}")));
-    }
-    conn.close().map_err(|(_, error)| io::Error::other(error))
+    conn.close().map_err(|(_, error)| io::Error::other(error))?;
+    check_integrity(path).or_else(|damage| {
+        rebuild_indexes(path).map_err(|error| {
+            io::Error::other(format!("the backup is damaged: {damage}; rebuilding its indexes failed: {error}"))
+        })
+    })
+}
+
+/// `REINDEX` and `DROP INDEX` read the old pages, so the indexes are removed from the schema, and left out of a copy.
+fn rebuild_indexes(path: &Path) -> io::Result<()> {
+    let forget_indexes = || {
+        let conn = Connection::open(path)?;
+        let indexes = "FROM sqlite_schema WHERE type = 'index' AND sql IS NOT NULL";
+        let definitions: String =
+            conn.query_row(&format!("SELECT group_concat(sql, ';') {indexes}"), [], |row| row.get(0))?;
+        conn.execute_batch(&format!("PRAGMA writable_schema = ON; DELETE {indexes}"))?;
+        Ok::<_, rusqlite::Error>(definitions)
+    };
+    let definitions = forget_indexes().map_err(io::Error::other)?;
+    let rebuilt = Staged::copy_of(path, path_with_suffix(path, "-rebuilt"))?;
+    // `REINDEX` covers those that belong to a table's constraints.
+    let create_indexes = |conn: Connection| conn.execute_batch(&format!("REINDEX; {definitions}"));
+    Connection::open(&rebuilt.0).and_then(create_indexes).map_err(io::Error::other)?;
+    check_integrity(&rebuilt.0)?;
+    File::open(&rebuilt.0)?.sync_all()?;
+    fs::rename(&rebuilt.0, path)
 }

@@ -42,8 +42,8 @@ pub enum OpenError {
     #[error("{0} is empty: restore the database, or move this file aside to start with a new one")]
     Empty(String),
     #[error(
-        "{0} is malformed. If it was copied over another database, that one's -wal and -shm files are the cause; see \
-         docs/restore.md"
+        "{0} is malformed; see docs/restore.md. If you copied it over another database, that one's -wal file has damaged \
+         it, so put it in place again with `belfry store restore`"
     )]
     Damaged(String),
     #[error("cannot open {path}: {reason}")]

@@ -46,7 +46,7 @@ pub fn back_up(context: &ServerContext, args: &FileArgs) -> anyhow::Result<Exit>
     let database = database_path(&config)?;
     let target = args.path(io::stdout().is_terminal())?;
     let Backup { mut file, integrity } = backup::back_up(database, SystemClock.now())
-        .with_context(|| format!("cannot back up {}", database.display()))?;
+        .with_context(|| format!("cannot back up {} (see docs/restore.md)", database.display()))?;
     match target {
         Some(target) => {
             backup::write_private(target, &mut file).with_context(|| format!("cannot create {}", target.display()))?;

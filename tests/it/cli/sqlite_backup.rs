@@ -170,17 +170,27 @@ fn readiness(server: &ServerProcess) -> (u16, String) {
 }
 
 #[test]
-fn a_server_that_has_met_a_damaged_page_is_not_ready() {
+fn a_server_that_has_met_a_damaged_page_is_not_ready_until_its_own_file_is_restored() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
-    stop_and_read_log(start(dir));
+    let server = start(dir);
+    let id = send(dir, "receipt", &[]);
+    wait_until("it is sent", Duration::from_secs(30), || {
+        (run_json(dir, &["status", &id])["state"] == "accepted").then_some(())
+    });
+    stop_and_read_log(server);
     damage_index(dir, "notification_ids", |page| page.fill(0));
     let server = start(dir);
 
-    assert_ne!(run(dir, &["status", &format!("ntf_{}", "0".repeat(24))], &[]).code, 0);
+    assert_ne!(run(dir, &["status", &id], &[]).code, 0);
 
     let (status, checks) = readiness(&server);
     assert!(status == 503 && checks.contains("the database file is damaged"), "{checks}");
+    drop(server);
+    run_json(dir, &["store", "restore", ".belfry/belfry.db"]);
+    let server = start(dir);
+    assert_eq!(run_json(dir, &["status", &id])["state"], "accepted");
+    assert_eq!(readiness(&server).0, 200);
 }
 
 #[test]
