@@ -41,7 +41,7 @@ mod store_probe;
 mod stores;
 mod templates;
 mod went_back;
-mod workflow_folder;
+pub(crate) mod workflow_folder;
 mod workflows;
 
 use std::net::SocketAddr;

@@ -10,7 +10,7 @@ const PATH_KEY: &str = "workflows.path";
 
 /// Loads the workflows folder. A folder at the default path is ignored if it looks unrelated to Belfry. It is never
 /// ignored once the node has loaded workflows from it (`is_in_use`), so that a faulty edit cannot silently remove them.
-pub(super) fn load_workflows(config: &Config, is_in_use: bool) -> Result<WorkflowFolder, ConfigErrors> {
+pub(crate) fn load_workflows(config: &Config, is_in_use: bool) -> Result<WorkflowFolder, ConfigErrors> {
     let classes: Vec<&str> = config.classes.keys().map(String::as_str).collect();
     let to_problem = |message| ConfigProblem {
         key: PATH_KEY.to_owned(),

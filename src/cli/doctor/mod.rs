@@ -124,6 +124,7 @@ pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     sources::check_sqs_sources(&config, &mut checks).await;
     checks.push(check_templates(&config));
     checks.extend(workflows_check);
+    checks.extend(workflows::check_folder(&config));
     checks.extend(slack::check_connections(&config).await);
     #[cfg(feature = "oidc")]
     checks.extend(sso::check_discovery(&config).await);

@@ -1,4 +1,4 @@
-//! Finds stored workflows with an invalid expression, which an earlier release accepted.
+//! Checks the workflows folder, and finds stored workflows with an invalid expression, which an earlier release accepted.
 
 use std::time::Duration;
 
@@ -12,10 +12,17 @@ use tokio::time::timeout;
 use super::{CheckResult, CheckVerdict};
 use crate::app::Stores;
 use crate::app::probe::OpenStoreError;
+use crate::app::workflow_folder::load_workflows;
 use crate::config::Config;
 
 const SCAN_TIMEOUT: Duration = Duration::from_secs(30);
 const ADVICE: &str = "Store a corrected definition with `belfry workflows push`, or publish a missing template";
+
+/// Reports a folder with which the server would not start.
+pub(super) fn check_folder(config: &Config) -> Option<CheckResult> {
+    let errors = load_workflows(config, false).err()?;
+    Some(CheckResult::new("workflows folder", CheckVerdict::Finding, errors.to_string()))
+}
 
 /// Returns `None` if there is no store to check.
 pub(super) async fn check_stored(config: &Config, store: &Result<Stores, OpenStoreError>) -> Option<CheckResult> {

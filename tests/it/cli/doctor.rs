@@ -271,3 +271,14 @@ fn the_running_server_is_asked_with_the_key_from_the_environment() {
     assert!(asks_for_key(&[]));
     assert!(!asks_for_key(&[("BELFRY_API_KEY", key.trim())]));
 }
+
+#[test]
+fn a_workflows_folder_that_would_stop_the_server_is_a_finding() {
+    let dir = tempfile::tempdir().unwrap();
+    let steps = "{ name = 'a', send = { template = 'welcome', channels = ['email'] } }, { name = 'b', stop_if = 'steps.a.seen' }";
+    std::fs::create_dir(dir.path().join("workflows")).unwrap();
+    std::fs::write(dir.path().join("workflows/w.toml"), format!("class = 'receipt'\nsteps = [{steps}]")).unwrap();
+    let (code, checks) = run_doctor(dir.path(), &[], &[]);
+    assert_eq!(code, 3);
+    assert_check(&checks, "workflows folder", "finding", "`steps.a.seen` stays false");
+}

@@ -16,8 +16,8 @@ pub(crate) fn mistakes(workflow: &Workflow, channels_of: &dyn Fn(&SendStep) -> V
     let later_facts = Vec::from_iter(SendFact::ALL.into_iter().filter(|fact| *fact != SendFact::Failed));
     for (index, step) in workflow.steps.iter().enumerate() {
         let earlier_steps = &workflow.steps[..index];
-        let unseen = || earlier_steps.iter().find_map(|source| never_seen(step, source, channels_of));
-        problems.extend(early_condition(earlier_steps, step, &later_facts).or_else(unseen));
+        let unseen = earlier_steps.iter().find_map(|source| never_seen(step, source, channels_of));
+        problems.extend(unseen.or_else(|| early_condition(earlier_steps, step, &later_facts)));
     }
     problems
 }
