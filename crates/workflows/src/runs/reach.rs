@@ -148,10 +148,10 @@ impl Runs {
         format_time: FormatTime<'_>,
     ) -> Result<Option<Unreached>> {
         let person = self.load_person_runs(owner, run.clone()).await?;
-        let Some(mut unreached) = summarize(&self.person_findings(owner, &person, format_time).await?) else {
-            return Ok(None);
-        };
+        let findings = self.person_findings(owner, &person, format_time).await?;
+        let Some(mut unreached) = summarize(&findings) else { return Ok(None) };
         if matches!(unreached.kind, UnreachedKind::Pending | UnreachedKind::Missed(MissCause::NoAddress))
+            && !findings.iter().all(|finding| finding.is_unread)
             && self.sends.recipients.get_recipient(owner, &run.recipient).await?.is_none()
         {
             unreached.reason.insert_str(0, "No recipient is stored with this id. ");
