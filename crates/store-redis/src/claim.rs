@@ -346,7 +346,7 @@ impl RedisStore {
             self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed }).await;
         let reply = reply.inspect_err(|_| shard_state.record_unconfirmed_claim(unconfirmed_claim.clone()))?;
         let [now, fences, claim_rows, due_times] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
-        shard_state.confirm_claim(&unconfirmed_claim);
+        let received = shard_state.confirm_claim(&unconfirmed_claim);
         self.observe_store_time(UnixMs(replies::parse_i64(&now)?));
         shard_state.cache_due_states(
             due_cache_version,
@@ -354,6 +354,8 @@ impl RedisStore {
             parse_due_times(&lanes, request.is_isolated, due_times)?,
         );
         let mut claims = self.decode_claims(request.nonce, fences, claim_rows)?;
+        // A second attempt under the same claim would make a second call.
+        claims.retain(|(claim, _)| !received.contains(&claim.delivery.id));
         if !is_retry {
             // The Redis client resends the script after a disconnect, and the second run can also return claims that
             // the worker has received since this request began. Drop the claims that the worker already holds.

@@ -169,6 +169,12 @@ impl RecentWrites {
         self.lock_state().claims.get(&id).is_some_and(|claim| claim.token == token)
     }
 
+    /// Returns the deliveries that this node holds under the claim request with this nonce.
+    #[must_use]
+    pub fn claimed_with(&self, nonce: u64) -> Vec<DeliveryId> {
+        self.lock_state().claims.iter().filter(|(_, claim)| claim.token.nonce == nonce).map(|(id, _)| *id).collect()
+    }
+
     /// Forgets accepts that have been reported as lost, so that a later data loss does not report them again.
     pub fn forget_accepts(&self, lost_ids: &[NotificationId]) {
         self.lock_state().accepts.retain(|accept| !lost_ids.contains(&accept.value));

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_domain::{Lane, UnixMs};
+use belfry_domain::{DeliveryId, Lane, UnixMs};
 use parking_lot::Mutex;
 
 use crate::presence::WORK_STEALING_DELAY;
@@ -104,8 +104,8 @@ pub struct Shard {
     /// Each non-empty lane's earliest due time at its last poll. Unlike `due_cache`, new deliveries do not invalidate
     /// it, so it stays current while a lane is busy.
     polled_due_times: Mutex<HashMap<Lane, UnixMs>>,
-    /// Claim requests that got no reply but may have succeeded anyway.
-    unconfirmed_claims: Mutex<VecDeque<UnconfirmedClaim>>,
+    /// Claim requests that got no reply but may have succeeded anyway, each with what its earlier polls had claimed.
+    unconfirmed_claims: Mutex<VecDeque<(UnconfirmedClaim, Vec<DeliveryId>)>>,
     /// Whether another node is preferred for this shard, so that this node only claims work that has waited long.
     other_node_preferred: AtomicBool,
     pub recent_writes: RecentWrites,
@@ -157,22 +157,27 @@ impl Shard {
         self.pause(now + Duration::from_secs(BACKOFF_SECONDS[backoff_index]));
     }
 
-    /// Records that the outcome of the request `claim` is known, whether or not it claimed any deliveries.
-    pub fn confirm_claim(&self, claim: &UnconfirmedClaim) {
+    /// Records that the outcome of the request `claim` is known, whether or not it claimed any deliveries. If a poll of
+    /// it was unanswered, returns the deliveries that its earlier polls have already given to the worker.
+    #[must_use]
+    pub fn confirm_claim(&self, claim: &UnconfirmedClaim) -> Vec<DeliveryId> {
         self.consecutive_failures.store(0, Ordering::Relaxed);
-        self.lock_unconfirmed_claims().retain(|unconfirmed| unconfirmed != claim);
+        let mut claims = self.lock_unconfirmed_claims();
+        let index = claims.iter().position(|(unconfirmed, _)| unconfirmed == claim);
+        index.and_then(|index| claims.remove(index)).map(|(_, received)| received).unwrap_or_default()
     }
 
     /// Records that it is not yet known whether `claim` succeeded.
     pub fn record_unconfirmed_claim(&self, claim: UnconfirmedClaim) {
+        let received = self.recent_writes.claimed_with(claim.nonce);
         let mut claims = self.lock_unconfirmed_claims();
-        if claims.contains(&claim) {
+        if claims.iter().any(|(unconfirmed, _)| *unconfirmed == claim) {
             return;
         }
         if claims.len() == MAX_UNCONFIRMED_CLAIMS {
             claims.pop_front();
         }
-        claims.push_back(claim);
+        claims.push_back((claim, received));
     }
 
     /// Returns the unconfirmed claims to retry for `worker` whose `alone` flag matches.
@@ -180,6 +185,7 @@ impl Shard {
     pub fn claims_to_retry(&self, worker: &str, alone: bool) -> Vec<UnconfirmedClaim> {
         self.lock_unconfirmed_claims()
             .iter()
+            .map(|(claim, _)| claim)
             .filter(|claim| claim.worker == worker && claim.alone == alone)
             .cloned()
             .collect()
@@ -190,7 +196,7 @@ impl Shard {
         !self.lock_unconfirmed_claims().is_empty()
     }
 
-    fn lock_unconfirmed_claims(&self) -> parking_lot::MutexGuard<'_, VecDeque<UnconfirmedClaim>> {
+    fn lock_unconfirmed_claims(&self) -> parking_lot::MutexGuard<'_, VecDeque<(UnconfirmedClaim, Vec<DeliveryId>)>> {
         self.unconfirmed_claims.lock()
     }
 

@@ -22,13 +22,14 @@ local function add_claim(id, raw, fence)
 end
 
 -- On a retry, returns the first attempt's claims that still hold. Leases restart, because the worker counts them from
--- just before this attempt.
+-- just before this attempt. A claim that is marked as attempted has evidently reached its worker.
 local function recover_claims()
   local found = {}
   for _, id in ipairs(call('ZRANGE', root .. 'leases', 0, -1)) do
     local raw = read_head(root .. 'd' .. id)
     if raw and byte(raw, ${delivery.STATE}) == ${state.sending} and sub(raw, ${delivery.NONCE.range}) == nonce
-      and sub(raw, ${delivery.WORKER.range}) == worker then
+      and sub(raw, ${delivery.WORKER.range}) == worker
+      and not has_flag(byte(raw, ${delivery.FLAGS}), ${FLAG_ATTEMPTED}) then
       found[#found + 1] = { queue_member(raw, id), id, raw }
     end
   end

@@ -23,7 +23,7 @@ use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::clock::ShiftedClock;
 use belfry_test_support::redis::cluster::Cluster;
-use belfry_test_support::redis::server::REDIS_TIMEOUT;
+use belfry_test_support::redis::server::{REDIS_TIMEOUT, RedisOptions, RedisServer};
 use belfry_test_support::wait::wait_until;
 use rustix::process::Signal;
 
@@ -224,6 +224,37 @@ async fn slow_unused_and_cached_brands_are_looked_up_whichever_server_is_frozen(
         server.signal(Signal::CONT);
         cluster.wait_until_healthy();
     }
+}
+
+/// One request can poll a shard several times. If a later poll gets no answer, its recovery finds the earlier poll's
+/// claims too, and a second attempt under the same claim would send an at-most-once message again.
+#[tokio::test(flavor = "multi_thread")]
+async fn recovering_an_unanswered_poll_does_not_repeat_the_claims_of_an_answered_one() {
+    let mut server = RedisServer::start(RedisOptions::default().with_config_line("appendonly yes\nappendfsync always"));
+    let clock = ManualClock::new();
+    let store = RedisStore::new(
+        RedisClient::from_url(&server.url()).unwrap(),
+        KeyNames::new("belfry".into(), 1),
+        Clocks { node: Arc::new(LinkedClock(clock.clone())), store: StoreClock::Custom(clock.clone()) },
+        Arc::new(NoopHealthListener),
+        belfry_test_support::redis::unique_instance_id(),
+    );
+    let harness = Harness::with_store(store, &clock);
+    for key in ["marked", "unmarked"] {
+        harness.create(intent(&harness, key)).await;
+    }
+    let claims = harness.claim_batch(claim_request(1, 2)).await.claims;
+    assert_eq!(harness.mark_attempted(&claims[0], claims[0].delivery.rev).await, WriteResult::Done);
+
+    server.kill();
+    assert!(harness.store.claim(claim_request(1, 1)).await.is_err());
+    server.restart();
+    retry_until_ok(REDIS_TIMEOUT, async || harness.store.probe().await).await;
+    for nonce in 2..5 {
+        harness.clock.step(1_000);
+        assert_eq!(harness.claim_batch(claim_request(nonce, 1)).await.claims.len(), 0);
+    }
+    assert!(harness.renew(&claims[0]).await && harness.renew(&claims[1]).await);
 }
 
 /// When it resumes, a frozen server runs claim requests that the worker has given up on. Those deliveries must not wait
