@@ -150,7 +150,11 @@ fn reconcile(nodes: &[Node], sink: &SmtpSink, recipient_ids: &[String], trigger:
             "accepted" => assert!(!copies.is_empty(), "{person} never got `{step}`, which is recorded as accepted"),
             _ => panic!("`{step}` for {person} is {state}"),
         }
-        assert!(step != AT_MOST_ONCE_STEP || copies.len() <= 1, "{person} got `{step}` {} times", copies.len());
+        if step == AT_MOST_ONCE_STEP && copies.len() > 1 {
+            let path = format!("/v1/notifications/{}", RunId::new(trigger, person).notification_id(step));
+            let notification = wait_for_resource(&mut nodes[0].client(), sink, &path, |_| true);
+            panic!("{person} got `{step}` as {copies:?}: {notification}");
+        }
         assert!(copies.iter().collect::<BTreeSet<_>>().len() <= 1, "{person} got different emails: {copies:?}");
     }
     assert!(message_ids.is_empty(), "not subscribers: {message_ids:?}");
