@@ -27,7 +27,6 @@ RULE_TESTS = "deploy/prometheus/rules.test.yml"
 MANUAL = Path("docs/deploy.md").read_text()
 # What the manual says that every recipe sets, besides an encryption key.
 PRODUCTION_SETTINGS = {
-    "outbox.fallback": False,
     "network.proxy": "env",
 }
 # Seconds that a node needs after the grace period to record interrupted calls and exit.
@@ -386,7 +385,7 @@ def compose(folder):
     # An installation with an older .env keeps its settings.
     (folder / "older.env").write_text(f"BELFRY_BOOTSTRAP_KEY={KEY}\nREDIS_PASSWORD=a-password\nPOSTGRES_PASSWORD=another\n")
     env = env_of(services_with(folder / "older.env")["belfry-1"])
-    assert not {"BELFRY__HISTORY__RECORDS", "BELFRY__ENCRYPTION__KEYS", "BELFRY__OUTBOX__FALLBACK"} & set(env)
+    assert not {"BELFRY__HISTORY__RECORDS", "BELFRY__ENCRYPTION__KEYS"} & set(env)
 
 
 def check_ports(manifests, config, host="0.0.0.0"):
@@ -451,7 +450,7 @@ def helm(folder):
         assert found["history.records"] == (values is most)
         if values is least:
             # Upgrading the chart adds neither setting by itself.
-            assert not [name for name in env if "ENCRYPTION" in name or "OUTBOX" in name]
+            assert not [name for name in env if "ENCRYPTION" in name]
         else:
             check_production_settings("helm", found)
         assert pod["terminationGracePeriodSeconds"] > seconds(found["engine.shutdown_grace"]) + AFTER_GRACE

@@ -23,7 +23,6 @@ x-node: &node
     # Passed on if .env sets them. Without the encryption key, Postgres cannot restore a Redis that has lost its data.
     # To add the key to an older .env, see docs/configuration.md#add-a-key-later.
     BELFRY__ENCRYPTION__KEYS:
-    BELFRY__OUTBOX__FALLBACK:
     BELFRY__HISTORY__RECORDS:
     HTTPS_PROXY:
     HTTP_PROXY:

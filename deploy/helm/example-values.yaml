@@ -14,8 +14,6 @@ secret:
   encryptionKeys: encryption-keys
   redisPassword: redis-password
   historyPassword: history-password
-outbox:
-  fallback: false
 serviceAccountName: belfry
 ingress:
   enabled: true

@@ -110,7 +110,7 @@ impl AppComponents {
             alerts: monitoring.alerts.clone(),
             is_new_store: !self.may_predate_0_4,
             store_warnings,
-            outbox_uses: Default::default(),
+            outbox_environments: Default::default(),
             admin: OnceLock::new(),
             engine: OnceLock::new(),
         })

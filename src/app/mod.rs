@@ -19,7 +19,6 @@ mod maintenance;
 mod migrations;
 pub mod monitoring;
 mod old_stores;
-mod outbox_warnings;
 mod owners;
 pub mod policy;
 pub mod probe;
@@ -224,19 +223,24 @@ async fn start_node(
     let may_predate_0_4 = StoreFormat::V0_4.may_have_older_data(&markers);
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
     let inboxes = stores.inboxes(vault.clone(), recorder.clone(), may_predate_0_4);
-    let provider_factory = Arc::new(ProviderFactory::new(
-        &config,
-        stores.outbox.clone(),
-        inboxes.clone(),
-        vault.clone(),
-        clock.clone(),
-        receipt_sender,
-    ));
+    let is_sqlite = options.ephemeral || config.store.kind == StoreKind::Sqlite;
+    let provider_factory = Arc::new(
+        ProviderFactory::new(
+            &config,
+            stores.outbox.clone(),
+            inboxes.clone(),
+            vault.clone(),
+            clock.clone(),
+            receipt_sender,
+        )
+        .with_trial(is_sqlite && !markers.contains_key(&Marker::RealProvider)),
+    );
     let snapshot = SettingsSnapshot::read(&vault).await?;
     let (loaded_config, policy) = LoadedConfig::build(config, snapshot, &provider_factory, address).await?;
     let config = loaded_config.config.clone();
     let workflow_folder = load_workflows(&config, false)?;
     let has_raised_format = stores.raise_format(&config, options, &vault, &startup_monitor).await?;
+    provider_factory.end_trial_if_needed(&config, stores.installation.as_ref()).await?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     recorder.set_label_names(label_names(&config));
     let template_catalog = watch::Sender::new(Arc::new(catalog));

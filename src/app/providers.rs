@@ -1,14 +1,18 @@
 //! Builds the providers from the configuration.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{ProviderEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
+use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::journal::SinkEventKind;
+use belfry_core::ports::markers::Marker;
 use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::provider::Receipt;
 use belfry_core::simulated_failures::FailureInjector;
@@ -18,7 +22,6 @@ use belfry_provider_kit::setting::ConfigError;
 use belfry_providers::outbox::OutboxProvider;
 use tokio::sync::mpsc;
 
-use super::outbox_warnings::OutboxUses;
 use crate::config::{Config, ConfigErrors, ConfigProblem, Origin, ProviderConfig};
 
 /// Builds the runtime [`Policy`], including its providers. Holds the provider state that must survive a reload.
@@ -28,6 +31,8 @@ pub struct ProviderFactory {
     vault: Arc<Vault>,
     clock: Arc<dyn Clock>,
     retained_state: RetainedState,
+    /// Whether the store is SQLite and has never had a real provider.
+    is_trial: AtomicBool,
 }
 
 impl ProviderFactory {
@@ -40,15 +45,39 @@ impl ProviderFactory {
         receipt_sender: mpsc::Sender<Receipt>,
     ) -> Self {
         let outbox = OutboxProvider::new(outbox_store, clock.clone(), receipt_sender, config.outbox.max_messages);
-        Self { outbox, inboxes, vault, clock, retained_state: RetainedState::default() }
+        Self {
+            outbox,
+            inboxes,
+            vault,
+            clock,
+            retained_state: RetainedState::default(),
+            is_trial: AtomicBool::new(true),
+        }
+    }
+
+    pub(super) fn with_trial(self, is_trial: bool) -> Self {
+        Self { is_trial: AtomicBool::new(is_trial), ..self }
+    }
+
+    /// Marks the store once it has a real provider, so that deleting the last one does not bring back the outbox.
+    pub(super) async fn end_trial_if_needed(
+        &self,
+        config: &Config,
+        installation: &dyn InstallationStore,
+    ) -> Result<(), StoreError> {
+        if self.is_trial.load(Ordering::Relaxed) && config.has_real_provider() {
+            installation.set_marker(Marker::RealProvider, Some(String::new())).await?;
+            self.is_trial.store(false, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     pub fn failure_switches(&self) -> Arc<FailureInjector> {
         self.outbox.failure_switches().clone()
     }
 
-    pub(super) fn take_outbox_uses(&self) -> OutboxUses {
-        self.outbox.take_uses()
+    pub(super) fn take_outbox_environments(&self) -> BTreeSet<String> {
+        self.outbox.take_environments()
     }
 
     /// # Errors
@@ -84,6 +113,7 @@ impl ProviderFactory {
         providers.insert(OUTBOX_PROVIDER.to_owned(), ConfiguredProvider { adapter, concurrency, pace: None });
         let outboxes = config.providers.iter().filter(|(_, provider)| provider.is_outbox());
         let with_headers = config.providers.iter().filter(|(_, provider)| !provider.headers.is_empty());
+        let is_trial = self.is_trial.load(Ordering::Relaxed) && !config.has_real_provider();
         Ok(Policy {
             classes: parts.classes,
             rules: parts.rules,
@@ -101,7 +131,7 @@ impl ProviderFactory {
             inbox_origins: config.inbox_origins(),
             inbox_environments: config.inbox_environments(),
             outbox_beside_inbox: config.outbox.beside_inbox,
-            requires_provider: !config.outbox.fallback,
+            requires_provider: !config.outbox.fallback.unwrap_or(is_trial),
             cors_origins: config.http.cors_origins.clone(),
             integrations: config.integrations.to_settings(),
             regions: config.region.clone(),

@@ -1,5 +1,6 @@
 //! The configuration that a node runs with. A reload replaces the file's part of it, and the stored settings are polled.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -28,11 +29,10 @@ use tokio::sync::{Mutex, watch};
 
 use super::events::QueueSignals;
 use super::file_limit::SocketBudget;
-use super::outbox_warnings::{OutboxUses, outbox_warnings, workflow_provider_warnings};
 use super::policy::PolicyManager;
 use super::providers::{ProviderFactory, report_certificates};
 use super::templates::{load_templates, template_warnings};
-use super::workflow_folder::{load_workflows, workflow_warnings};
+use super::workflow_folder::{load_workflows, workflow_provider_warnings, workflow_warnings};
 use super::{fingerprint, label_names, monitoring, run_detached};
 use crate::config::{Config, ConfigErrors, ConfigProblem, ConfigWarning};
 
@@ -142,7 +142,8 @@ pub(super) struct LiveConfig {
     pub is_new_store: bool,
     /// What was found when the store was opened.
     pub store_warnings: Vec<ConfigWarning>,
-    pub outbox_uses: watch::Sender<OutboxUses>,
+    /// The environments for which this node has put a message in the outbox.
+    pub outbox_environments: watch::Sender<BTreeSet<String>>,
     /// These two are set as they start.
     pub admin: OnceLock<Arc<Admin>>,
     pub engine: OnceLock<Engine>,
@@ -195,6 +196,7 @@ impl LiveConfig {
         if !loaded.alert_problems.is_empty() {
             return Err(ConfigErrors { problems: loaded.alert_problems }.into());
         }
+        self.provider_factory.end_trial_if_needed(config, self.installation.as_ref()).await?;
         render::store_current_templates(&catalog, self.installation.as_ref()).await?;
         self.announce(config, &catalog, &folder).await;
         self.template_catalog.send_replace(Arc::new(catalog));
@@ -229,6 +231,7 @@ impl LiveConfig {
             // A file that a provider reads, such as its `ca_file`, has become invalid. The next poll tries again.
             Err(error) => return Err(StoreError::Unavailable(format!("cannot apply settings: {error:#}").into())),
         };
+        self.provider_factory.end_trial_if_needed(&loaded.config, self.installation.as_ref()).await?;
         let snapshot = loaded.snapshot.clone();
         self.activate(loaded, policy, |provider| snapshot.provider(provider) != current.snapshot.provider(provider));
         self.recorder.record(&TelemetryEvent::Reloaded);
@@ -251,7 +254,7 @@ impl LiveConfig {
         let mut connection_warnings = self.connection_warnings();
         loop {
             context.sleep(POLL_INTERVAL).await;
-            self.report_outbox_uses();
+            self.report_outbox_environments();
             let previous = std::mem::replace(&mut connection_warnings, self.connection_warnings());
             if previous != connection_warnings {
                 let mut logged_warnings = self.node_warnings();
@@ -332,13 +335,13 @@ impl LiveConfig {
     }
 
     /// Reports the warnings that the latest messages in the outbox add.
-    fn report_outbox_uses(&self) {
-        let mut uses = self.provider_factory.take_outbox_uses();
-        if uses.is_subset(&self.outbox_uses.borrow()) {
+    fn report_outbox_environments(&self) {
+        let mut environments = self.provider_factory.take_outbox_environments();
+        if environments.is_subset(&self.outbox_environments.borrow()) {
             return;
         }
         let logged_warnings = self.node_warnings();
-        self.outbox_uses.send_modify(|known_uses| known_uses.append(&mut uses));
+        self.outbox_environments.send_modify(|known| known.append(&mut environments));
         self.report_warnings(&logged_warnings);
     }
 
@@ -371,7 +374,9 @@ impl LiveConfig {
     pub fn delivery_warnings(&self) -> Vec<ConfigWarning> {
         let current = self.current();
         let policy = Arc::clone(&self.policy_manager.effective.borrow());
-        let mut warnings = outbox_warnings(&self.outbox_uses.borrow(), &current.config, &policy);
+        let environments = self.outbox_environments.borrow().clone();
+        let mut warnings =
+            Vec::from_iter(environments.iter().filter_map(|name| current.config.unknown_environment_warning(name)));
         warnings.extend(workflow_provider_warnings(&self.workflow_definitions.folder(), &policy));
         warnings.extend(current.alert_problems.iter().map(|problem| ConfigWarning {
             key: problem.key.clone(),

@@ -1,8 +1,10 @@
 //! Loads the workflows folder, and reports its problems as problems of the configuration.
 
+use belfry_core::policy::Policy;
 use belfry_domain::workflow::SendStep;
 use belfry_templates::TemplateCatalog;
 use belfry_workflows::definitions::{WorkflowFolder, check_templates, missing_content_problem};
+use belfry_workflows::provider_warnings;
 
 use crate::config::{Config, ConfigErrors, ConfigProblem, ConfigWarning, Origin};
 
@@ -46,6 +48,19 @@ pub(super) fn workflow_warnings(folder: &WorkflowFolder, catalog: &TemplateCatal
     for workflow in folder.workflows() {
         warnings.extend(check_templates(workflow, template_problem).into_iter().map(|problem| ConfigWarning {
             key: PATH_KEY.to_owned(),
+            message: format!("has a likely mistake in {}.toml: {}", workflow.name, problem.detail),
+            is_serious: false,
+        }));
+    }
+    warnings
+}
+
+/// Warns about the steps in the workflows folder that use a channel without a provider.
+pub(super) fn workflow_provider_warnings(folder: &WorkflowFolder, policy: &Policy) -> Vec<ConfigWarning> {
+    let mut warnings = Vec::new();
+    for workflow in folder.workflows() {
+        warnings.extend(provider_warnings(policy, workflow).into_iter().map(|problem| ConfigWarning {
+            key: "workflows.path".into(),
             message: format!("has a likely mistake in {}.toml: {}", workflow.name, problem.detail),
             is_serious: false,
         }));

@@ -402,6 +402,13 @@ impl Config {
         self.outbox.fault_injection.unwrap_or_else(|| self.http.listen.ip().is_loopback())
     }
 
+    /// Whether a provider can reach the outside world, be it only for alerts or once its stored entry is valid.
+    #[must_use]
+    pub fn has_real_provider(&self) -> bool {
+        let is_real = |provider: &ProviderConfig| !provider.is_outbox() && provider.channel != Some(ChannelKind::Inbox);
+        self.providers.values().any(is_real) || !self.stored.held.providers.is_empty()
+    }
+
     /// The provider names allowed as telemetry labels, including the outbox.
     pub fn provider_names(&self) -> impl Iterator<Item = &str> {
         let configured_names = self.providers.keys().map(String::as_str);

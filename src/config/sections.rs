@@ -174,14 +174,16 @@ pub struct OutboxConfig {
     pub fault_injection: Option<bool>,
     /// Whether escalations keep their other steps while only the inbox has a provider.
     pub beside_inbox: bool,
-    /// Whether live messages for a channel without a provider go to the outbox. If not, they are refused.
-    pub fallback: bool,
+    /// Whether live messages for a channel without a provider go to the outbox. If unset, they do in a SQLite store
+    /// that has never had a real provider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelConfig {
-    /// Provider names in order of preference. If empty, messages go to the outbox.
+    /// Provider names in order of preference.
     pub providers: Vec<String>,
     /// Each provider's share of new messages; a provider without a weight is only a fallback. If empty, the first
     /// provider gets all messages.

@@ -141,9 +141,7 @@ impl UnusedSettings<'_> {
             if listed.contains(&name) {
                 continue;
             }
-            let fate = if config.outbox.fallback { "goes to the outbox" } else { "is refused" };
-            let consequence =
-                if listed.is_empty() { format!(", so every {kind} message {fate}") } else { String::new() };
+            let consequence = if listed.is_empty() { format!(", so no {kind} message is sent") } else { String::new() };
             self.warnings.push(ConfigWarning {
                 key: format!("providers.{name}"),
                 message: format!("is unused: channels.{kind}.providers does not list it{consequence}"),

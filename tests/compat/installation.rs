@@ -60,6 +60,9 @@ pub struct Installation {
     clock_offset_secs: i64,
 }
 
+/// The scenarios send to the outbox on the channels that have no provider.
+const OUTBOX_FALLBACK: &str = "\n[outbox]\nfallback = true\n";
+
 /// A child that is killed when dropped.
 struct ChildGuard(Child);
 
@@ -87,7 +90,8 @@ impl Installation {
         let directory = tempfile::tempdir().unwrap();
         copy_directory(inputs, directory.path());
         let config_file = directory.path().join("belfry.toml");
-        fs::write(&config_file, with_current_keys(fs::read_to_string(&config_file).unwrap())).unwrap();
+        fs::write(&config_file, with_current_keys(fs::read_to_string(&config_file).unwrap()) + OUTBOX_FALLBACK)
+            .unwrap();
         fs::create_dir(directory.path().join("store")).unwrap();
         let vapid_output = belfry_command(directory.path()).args(["vapid", "generate"]).output().unwrap();
         assert!(vapid_output.status.success(), "{vapid_output:?}");
@@ -137,6 +141,12 @@ impl Installation {
             settings.push(("history.records", true.into()));
         }
         settings
+    }
+
+    /// Removes `outbox.fallback` from the file, which would override the stored setting.
+    pub fn leave_fallback_to_the_store(&self) {
+        let path = self.path("belfry.toml");
+        fs::write(&path, fs::read_to_string(&path).unwrap().replace(OUTBOX_FALLBACK, "\n")).unwrap();
     }
 
     pub fn append_config(&self, sections: &str) {

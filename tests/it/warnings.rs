@@ -147,29 +147,6 @@ fn preview_path(server: &LiveServer, key: &str, notification: &Value, rows: &Val
 }
 
 #[test]
-fn every_way_of_sending_warns_of_a_channel_without_a_provider() {
-    let real_email = "[channels.email]\nproviders = ['main']\n\
-        [providers.main]\nkind = 'smtp'\nurl = 'smtp://127.0.0.1:1'\nfrom = 'shop@example.com'\n";
-    for (config, channel, expected) in
-        [(real_email, "sms", "channel_without_provider"), (real_email, "email", ""), ("", "sms", "")]
-    {
-        let server = start(config);
-        let post = |path: &str, body: &Value| server.warning_codes("POST", path, body);
-        // The pause keeps the provider from being called.
-        post("/v1/pauses", &json!({"what": "all", "forced": true}));
-        let to = json!({"email": "ann@example.com", "phone": "+46701740601"});
-        let mut notification = json!({"class": "receipt", "channels": [channel], "template": "welcome"});
-        assert_eq!(post(&preview_path(&server, "k", &notification, &json!([{"to": to}])), &json!({})), expected);
-        assert_eq!(post("/v1/topics/doc/notifications", &notification), expected);
-        let step = json!({"name": "hello", "send": {"channels": [channel], "template": "welcome"}});
-        server.put("/v1/workflows/w", &json!({"class": "receipt", "steps": [step]}));
-        assert_eq!(post("/v1/workflows/w/trigger", &json!({"to": {"recipients": ["ann"]}})), expected);
-        notification["to"] = to;
-        assert_eq!(post("/v1/notifications", &notification), expected);
-    }
-}
-
-#[test]
 fn a_preview_warns_of_what_its_messages_would_cost_or_risk() {
     let server = start("[http]\npublic_url = 'https://notify.example.com'\n[classes.receipt]\ntrack = ['clicks']");
     let row = |name: &str| json!({"to": {"email": format!("{name}@example.com"), "phone": "+46701740601"}, "id": name});

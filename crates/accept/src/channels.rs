@@ -1,5 +1,5 @@
 //! Chooses a notification's channels: those named in the request, or else the first of its class's channels for which
-//! there is an address. With `outbox.fallback = false`, a channel also needs a provider.
+//! there is an address. A channel that has no provider is skipped, unless the outbox may stand in for it.
 
 use belfry_core::policy::Policy;
 use belfry_domain::escalation::Escalation;
@@ -34,11 +34,11 @@ pub fn unusable_channel_reason(problem: &FieldProblem) -> Option<ChannelSkipReas
     }
 }
 
-/// Returns the problem of a message that `outbox.fallback = false` refuses.
+/// Returns the problem of a message whose channels have no provider.
 #[must_use]
 pub fn missing_provider(pointer: impl Into<String>, channels: &[ChannelKind]) -> FieldProblem {
     let names = Vec::from_iter(channels.iter().map(|channel| channel.name())).join(" or ");
-    let detail = format!("needs a provider for {names}, because outbox.fallback is false; add one, or use a test key");
+    let detail = format!("needs a provider for {names}; add one, or use a test key to send to the outbox");
     FieldProblem::new(pointer, detail).with_kind(ProblemKind::NoProvider)
 }
 
@@ -50,6 +50,8 @@ pub struct Addressing<'a> {
     pub recipients: &'a StoredRecipients,
     pub policy: &'a Policy,
     pub environment: &'a str,
+    /// Whether a named channel without a provider is a problem, although another can be used.
+    pub needs_named_channels: bool,
 }
 
 impl Addressing<'_> {
@@ -111,8 +113,8 @@ pub fn select_channels(
             let considered: Vec<_> = escalation.channels().collect();
             ChannelSelection {
                 channels: addressing.policy.served_channels(&addressing.usable_channels(&considered, problems)),
+                skipped: addressing.skipped_for_provider(&considered),
                 considered,
-                ..ChannelSelection::default()
             }
         }
         (None, Some(class)) => select_first_usable(class, addressing, problems),
@@ -174,7 +176,8 @@ fn select_named_channels(
         let usable_channels = || requested_channels.iter().copied().filter(|channel| addressing.can_send(*channel));
         let lacks_address = addressable_channels().next().is_none();
         let is_unusable = usable_channels().next().is_none();
-        if is_unusable && request.partial == Some(true) && can_send_others() {
+        let may_skip = request.partial == Some(true) || !lacks_address && !addressing.needs_named_channels;
+        if is_unusable && may_skip && can_send_others() {
             let name = if let [channel] = requested_channels { channel.name() } else { ALL_PUSH_CHANNELS };
             let reason = if lacks_address { ChannelSkipReason::NoAddress } else { ChannelSkipReason::NoProvider };
             skipped.insert(name.to_owned(), reason);
@@ -183,9 +186,7 @@ fn select_named_channels(
             // Select the channel anyway, so that its content is still validated.
             channels.extend(requested_channels.first());
         } else if is_unusable && !lacks_address {
-            let mut problem = missing_provider(pointer(), &Vec::from_iter(addressable_channels()));
-            problem.detail += hint();
-            problems.add_transient(problem);
+            problems.add_transient(missing_provider(pointer(), &Vec::from_iter(addressable_channels())));
         } else if usable_channels().any(|channel| channels.contains(&channel)) {
             problems.add(pointer(), "names a channel twice");
         } else {

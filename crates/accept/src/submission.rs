@@ -53,6 +53,8 @@ pub struct ValidationContext<'a> {
     pub categories: &'a CategoryStore,
     /// Whether the request is part of an accepted trigger or broadcast, which outlives its category.
     pub is_accepted_work: bool,
+    /// Whether the request is a workflow's step, which chooses among its channels itself and has no caller to refuse.
+    pub is_step: bool,
     /// Whether a release before 0.8 accepted that trigger or broadcast, which then renders as it did there.
     pub keeps_rules_v5: bool,
     /// Whether the request is only previewed, which leaves time to inspect its messages.

@@ -310,8 +310,8 @@ pub struct ErrorBody {
     #[schema(nullable = false)]
     pub missing_variable: Option<String>,
     /// `header_not_found` if no row of an uploaded table names a known column, `invalid_encoding` if it has bytes that
-    /// are not valid in its encoding, or `no_provider` if a channel has no provider
-    /// and `outbox.fallback` is false. More codes may be added.
+    /// are not valid in its encoding, or `no_provider` if no channel of the request has a provider.
+    /// More codes may be added.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub code: Option<String>,

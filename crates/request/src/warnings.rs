@@ -45,7 +45,6 @@ warning_codes! {
     TopicBrandRemoved = "topic_brand_removed",
     BrandOverridesSender = "brand_overrides_sender",
     AddressOfBlockedRecipient = "address_of_blocked_recipient",
-    ChannelWithoutProvider = "channel_without_provider",
     WriteIgnored = "write_ignored",
     EmailClipped = "email_clipped",
     TrackedUrl = "tracked_url",
@@ -95,10 +94,6 @@ impl Warnings {
         for Warning { code, message } in other.0 {
             self.add(code, message);
         }
-    }
-
-    pub fn remove(&mut self, code: WarningCode) {
-        self.0.retain(|warning| warning.code != code);
     }
 
     #[must_use]

@@ -47,10 +47,6 @@ export const listAt = ({ values }: Entry, key: string): string[] => (values[key]
 export const publicUrl = (settings: Settings) =>
   entryNamed(settings, "http", "public_url").values.value as string | undefined;
 
-/** Whether live messages for a channel without a provider go to the outbox. If not, they are refused. */
-export const fallsBackToOutbox = (settings: Settings): boolean =>
-  entryNamed(settings, "outbox", "fallback").values.value !== false;
-
 const pathOf = ({ section, name }: Entry): string => `/v1/settings/${section}/${encodeURIComponent(name)}`;
 
 /** Fails with a 412 if the entry has changed since it was read. */

@@ -11,7 +11,6 @@
   import EntryList from "./EntryList.svelte";
   import EntryProblem from "./EntryProblem.svelte";
   import EnvironmentDialog from "./EnvironmentDialog.svelte";
-  import OutboxFallback from "./OutboxFallback.svelte";
   import PublicUrlButton from "./PublicUrlButton.svelte";
   import ReadOnlyNotice from "./ReadOnlyNotice.svelte";
 
@@ -48,7 +47,6 @@
       <EntryProblem {entry} />
     </Card>
     <AllowedOrigins {settings} />
-    <OutboxFallback {settings} />
     <EntryList
       {settings}
       section="environments"

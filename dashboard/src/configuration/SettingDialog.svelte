@@ -29,8 +29,6 @@
     /** The name of a new entry, until the user types one. A number is added if it is taken. */
     suggestName?: (draft: Draft) => string;
     children?: Snippet;
-    /** Shown below the fields. */
-    after?: Snippet;
     onsaved?: (entry: Entry) => void;
     onclose: () => void;
   }
@@ -126,7 +124,6 @@
     {#if moreFields.length}
       <div><Disclosure label="More settings" bind:open={showsMore}>{@render inputs(moreFields)}</Disclosure></div>
     {/if}
-    {@render props.after?.()}
     <div class="stack footer">
       {#if problem}<ErrorState message={problem} />{/if}
       <div class="row end">

@@ -42,7 +42,7 @@
     {
       name: "api_call",
       title: "Send from your code",
-      text: `Waiting for the first message or trigger from an API key of ${router.owner}. Tests in the dashboard do not count. Until you connect a provider, messages go to the outbox, or are refused if outbox.fallback is false.`,
+      text: `Waiting for the first message or trigger from an API key of ${router.owner}. Tests in the dashboard do not count. Until you connect a provider, a key of the test environment sends to the outbox.`,
     },
     {
       name: "template",
@@ -90,7 +90,7 @@
   const isDone = ({ name }: Step) => (name === "api_call" && hasSeenCall) || status.value?.[name];
   const doneCount = $derived(STEPS.filter(isDone).length);
   const inbox = $derived(settings.value?.editable ? inboxChanges(settings.value) : []);
-  const recommendations = $derived(settings.value ? recommendationsFor(settings.value, !!status.value?.provider) : []);
+  const recommendations = $derived(settings.value ? recommendationsFor(settings.value) : []);
 
   $effect(() => {
     if (!status.value) return;

@@ -10,7 +10,7 @@ export interface WarningAdvice {
 }
 
 const SCREENS_BY_KEY: [RegExp, string][] = [
-  [/^(http\.(public_url|cors_origins)|outbox\.fallback|environments)\b/, "general"],
+  [/^(http\.(public_url|cors_origins)|environments)\b/, "general"],
   [/^(providers|channels)\b/, "providers"],
   [/^senders\b/, "senders"],
   [/^(classes|caps)\b/, "classes"],

@@ -1,5 +1,5 @@
 // The settings that `belfry init` writes, for those who have no configuration file. See config/starter.toml.in.
-import { entriesOf, entryNamed, fallsBackToOutbox, listAt } from "../api/settings";
+import { entriesOf, entryNamed, listAt } from "../api/settings";
 import type { Entry, Settings, Values } from "../api/settings";
 
 export interface Change {
@@ -62,20 +62,9 @@ function environmentChanges(settings: Settings): Change[] {
   ]);
 }
 
-function refusalChanges(settings: Settings): Change[] {
-  const entry = entryNamed(settings, "outbox", "fallback");
-  return fallsBackToOutbox(settings) ? pending([{ entry, values: { value: false } }]) : [];
-}
-
 /** Returns those that are not in effect yet. */
-export function recommendationsFor(settings: Settings, hasProvider: boolean): Recommendation[] {
+export function recommendationsFor(settings: Settings): Recommendation[] {
   const recommendations = [
-    {
-      title: "Refuse messages that cannot be sent",
-      text: "A live message for a channel without a provider now goes to the outbox, counts as accepted and reaches nobody.",
-      action: "Refuse them",
-      changes: hasProvider ? refusalChanges(settings) : [],
-    },
     {
       title: "Prepare the test and staging environments",
       text: "Their API keys get in-app inboxes of their own. In a new staging environment, as in test, all other messages go to the outbox.",

@@ -1,12 +1,10 @@
 <!-- Asks for the kind of a new provider, and then for its settings. -->
 <script lang="ts">
-  import { emptyEntry, entriesOf, entryNamed, listAt, type Entry, type Form, type Settings } from "../api/settings";
-  import { REFUSAL_LABEL, setRefusal } from "../configuration/outbox-fallback";
+  import { emptyEntry, entryNamed, listAt, type Entry, type Form, type Settings } from "../api/settings";
   import SettingDialog from "../configuration/SettingDialog.svelte";
   import Button from "../ui/Button.svelte";
   import ChannelIcon from "../ui/ChannelIcon.svelte";
   import { CHANNEL_GROUPS, channelLabel, groupOf } from "../ui/channels";
-  import Checkbox from "../ui/Checkbox.svelte";
   import Modal from "../ui/Modal.svelte";
 
   interface Props {
@@ -17,23 +15,6 @@
 
   let { settings, onsaved, onclose }: Props = $props();
   let chosen = $state.raw<Form>();
-
-  const isReal = ({ channel }: Entry | Form) => !!channel && channel !== "inbox";
-  const fallback = $derived(entryNamed(settings, "outbox", "fallback"));
-  /** Set when a kind is chosen, because after the save the provider is no longer the first. */
-  let offersRefusal = $state(false);
-  let refuses = $state(true);
-
-  function choose(form: Form) {
-    const isFirst = isReal(form) && !entriesOf(settings, "providers").some(isReal);
-    offersRefusal = isFirst && !fallback.etag && !fallback.read_only;
-    chosen = form;
-  }
-
-  function finish(provider: Entry) {
-    if (offersRefusal && refuses) void setRefusal(fallback, true);
-    onsaved(provider);
-  }
 
   const groups = $derived(
     CHANNEL_GROUPS.map((group) => ({
@@ -60,22 +41,18 @@
     {fields}
     entry={{ ...emptyEntry("providers"), stored: { kind, from: senderOf(chosen) } }}
     suggestName={() => kind}
-    onsaved={finish}
+    {onsaved}
     {onclose}
-  >
-    {#snippet after()}
-      {#if offersRefusal}
-        <Checkbox label="{REFUSAL_LABEL}, instead of putting them in the outbox" bind:checked={refuses} />
-      {/if}
-    {/snippet}
-  </SettingDialog>
+  />
 {:else}
   <Modal title="Add provider" description="Choose the service that delivers your messages." wide {onclose}>
     {#each groups as { group, forms } (group)}
       <div class="group" role="group" aria-label={channelLabel(group)}>
         <h3><ChannelIcon channel={group} labelled /></h3>
         <div class="row">
-          {#each forms as form (form.kind)}<Button onclick={() => choose(form)}>{shortTitle(form)}</Button>{/each}
+          {#each forms as form (form.kind)}
+            <Button onclick={() => (chosen = form)}>{shortTitle(form)}</Button>
+          {/each}
         </div>
       </div>
     {/each}

@@ -78,7 +78,7 @@
     <Callout tone="warning" title="No channel uses this provider">
       {#if channelOrigin}The providers of {label} are set by {channelOrigin}. Add it there.
       {:else if placement.order.length}{label} uses {placement.order.join(", then ")}. This one would come last.
-      {:else}{label} has no provider, so its messages {placement.fate}.{/if}
+      {:else}{label} has no provider, so its messages are not sent.{/if}
       {#snippet actions()}
         {#if canPlace}
           <Button size="sm" onclick={() => moveTo(placement, placement.order.length)}>Add to {label}</Button>

@@ -1,7 +1,7 @@
 <script lang="ts">
   import Plug from "@lucide/svelte/icons/plug";
   import Plus from "@lucide/svelte/icons/plus";
-  import { entriesOf, fallsBackToOutbox, readSettings, type Entry } from "../api/settings";
+  import { entriesOf, readSettings, type Entry } from "../api/settings";
   import { isAdding, startAdding, stopAdding } from "../configuration/adding";
   import ReadOnlyNotice from "../configuration/ReadOnlyNotice.svelte";
   import { live } from "../shell/live.svelte";
@@ -65,8 +65,7 @@
   />
 {:else}
   <EmptyState icon={Plug} title="No providers yet">
-    {#if settings && !fallsBackToOutbox(settings)}Until one is added, live messages are refused.
-    {:else}Until one is added, every message goes to the outbox and reaches nobody.{/if}
+    Until one is added, no message reaches anybody.
     {#snippet actions()}<Button href={link("outbox")}>Open the outbox</Button>{/snippet}
   </EmptyState>
 {/each}

@@ -2,7 +2,6 @@
 import { deleteEntry, entriesOf, entryNamed, listAt, putEntry, type Entry, type Settings } from "../api/settings";
 import { changeEntry, confirmDeletion, REASON } from "../configuration/actions";
 import { bodyWith } from "../configuration/body";
-import { unservedFate } from "../configuration/outbox-fallback";
 import { channelLabel } from "../ui/channels";
 import { confirmAction } from "../ui/confirm.svelte";
 
@@ -15,8 +14,6 @@ export interface Placement {
   index: number;
   /** Whether one of the channel's routes names the provider. */
   isRouted: boolean;
-  /** What happens to the channel's messages without a provider. */
-  fate: string;
 }
 
 /** Nothing for an outbox that no channel lists, because it has no channel of its own. */
@@ -31,7 +28,7 @@ export function placementOf(settings: Settings, provider: Entry): Placement | un
   const order = listAt(channel, "providers");
   const routes = (channel.values.routes ?? []) as { providers?: string[] }[];
   const isRouted = routes.some(({ providers }) => providers?.includes(name));
-  return { provider, channel, order, index: order.indexOf(name), isRouted, fate: unservedFate(settings) };
+  return { provider, channel, order, index: order.indexOf(name), isRouted };
 }
 
 export const isUnused = ({ index, isRouted }: Placement): boolean => index < 0 && !isRouted;
@@ -51,7 +48,7 @@ function effectOfLeaving(placement: Placement | undefined): string {
   const others = othersOf(placement);
   return others.length
     ? `${label} then uses ${others.join(", then ")}.`
-    : `${label} has no other provider, so its messages then ${placement.fate}.`;
+    : `${label} has no other provider, so its messages are then not sent.`;
 }
 
 export function takeOutOfChannel(placement: Placement): void {

@@ -232,7 +232,7 @@ export const ROUTES: Route[] = [
     {
       name: "general",
       title: "General",
-      keywords: "public url cors origins environments staging outbox fallback",
+      keywords: "public url cors origins environments staging",
       load: () => import("../configuration/General.svelte"),
     },
     {

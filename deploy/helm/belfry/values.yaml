@@ -45,11 +45,6 @@ secret:
   historyPassword: ""
   historyCa: ""
 
-outbox:
-  # Set it to false in production, so that a live message for a channel without a provider is refused instead of going to
-  # the test outbox.
-  fallback: true
-
 # Contents of belfry.toml. The chart sets the listener, the store, engine.shutdown_grace and the values above. A change
 # triggers a rolling restart.
 config: |

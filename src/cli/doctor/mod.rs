@@ -194,16 +194,10 @@ fn check_configuration(context: &ServerContext, config: &Config) -> CheckResult 
 async fn check_providers(config: &Config, stored_checks: Vec<CheckResult>, checks: &mut Vec<CheckResult>) {
     let has_stored_provider = stored_checks.iter().any(|check| check.name.starts_with("provider"));
     if config.providers.is_empty() && !has_stored_provider {
-        let message = match config.outbox.fallback {
-            true => "none configured: every message goes to the outbox and nothing is delivered",
-            false => "none configured: every live message is refused",
-        };
+        let message = "none configured, so no message reaches anybody";
         checks.push(CheckResult::new("providers", CheckVerdict::Note, message));
     } else if config.channels.keys().eq([&ChannelKind::Inbox]) && !has_stored_provider {
-        let message = match config.outbox.fallback {
-            true => "only the inbox has one: every other message goes to the outbox and is not delivered",
-            false => "only the inbox has one: every other live message is refused",
-        };
+        let message = "only the inbox has one, so no other message reaches anybody";
         checks.push(CheckResult::new("providers", CheckVerdict::Note, message));
     }
     for (name, provider) in config.providers.iter().filter(|(name, _)| !config.stored.held.providers.contains(*name)) {

@@ -85,12 +85,8 @@ fn write_config(
     let history_section = history_url
         .map(|url| format!("\n[history]\nurl = {}\nrecords = true\n", toml::Value::from(url)))
         .unwrap_or_default();
-    let starter = match is_provider_enabled {
-        true => STARTER_CONFIG.replacen("# fallback = false", "fallback = false", 1),
-        false => STARTER_CONFIG.to_owned(),
-    };
     let write = |provider_text: &str| {
-        fs::write(path, starter.replacen("{provider}", provider_text, 1) + &history_section)
+        fs::write(path, STARTER_CONFIG.replacen("{provider}", provider_text, 1) + &history_section)
             .with_context(|| format!("cannot write {}", path.display()))
     };
     let provider_text = section.to_toml();

@@ -170,7 +170,7 @@ impl Config {
                 None => reader.report(&dotted_key, "expected a URL such as \"https://notify.example.com\""),
             },
             Section::Outbox => match layers::find(&reader.tree, &dotted_key).and_then(Value::to_bool) {
-                Some(fallback) => self.outbox.fallback = fallback,
+                Some(fallback) => self.outbox.fallback = Some(fallback),
                 None => reader.report(&dotted_key, "expected true or false"),
             },
             Section::Providers => {

@@ -23,7 +23,8 @@ impl Config {
     pub fn describe_settings(&self, settings: &StoredSettings) -> Vec<SettingView> {
         let mut views: BTreeMap<EntryKey, SettingView> = BTreeMap::new();
         let stored_keys = settings.entries.keys().filter_map(|key| split_key(key)).map(|(key, _)| key);
-        for key in stored_keys.chain(EntryKey::parse("http", "public_url")) {
+        let keys_without_default = [EntryKey::parse("http", "public_url"), EntryKey::parse("outbox", "fallback")];
+        for key in stored_keys.chain(keys_without_default.into_iter().flatten()) {
             views.insert(key.clone(), self.describe_entry(&key, settings));
         }
         for setting in self.effective_settings() {

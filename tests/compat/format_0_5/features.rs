@@ -18,6 +18,7 @@ pub fn configure_alert_provider(installation: &Installation) -> ApiStub {
     let mock = ApiStub::start([ApiReply::json(200, &json!({"id": "alert-1"}))]);
     let provider =
         format!("kind = 'resend'\nurl = '{}'\nfrom = 'belfry@example.com'\napi_key_file = 'pager'", mock.url);
+    installation.leave_fallback_to_the_store();
     installation.append_config(&format!("[providers.pager]\n{provider}"));
     std::fs::write(installation.path("pager"), "fake-api-key").unwrap();
     mock

@@ -55,6 +55,7 @@ fn an_upgraded_store_takes_settings_only_by_choice_and_keeps_them_through_a_rota
     let put = |api: &Api| api.exchange(&format!("PUT {PATH}"), &provider(1))["status"].take();
     assert_eq!(put(&installation.start(TODAY)), 403);
     installation.append_config(EDITABLE);
+    installation.leave_fallback_to_the_store();
     assert_eq!(put(&installation.restart()), 201);
     store_settings_of_format_0_5(&installation.restart());
 
@@ -71,6 +72,7 @@ fn an_upgraded_store_takes_settings_only_by_choice_and_keeps_them_through_a_rota
 fn with_history_neither_an_old_backup_nor_an_empty_redis_undoes_a_change() {
     let mut installation = open(Store::History);
     installation.append_config(EDITABLE);
+    installation.leave_fallback_to_the_store();
     let api = installation.start(TODAY);
     wait_for_history(&installation);
     api.call(&format!("PUT {PATH}"), provider(1));

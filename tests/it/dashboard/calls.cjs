@@ -179,9 +179,6 @@ async function checklistAppliesWhatInitWrites({ page, api, open, click, sees }) 
   await apply("Prepare both");
   await apply("Add the cap");
   assert.equal(await page.getByText("Recommended settings").count(), 0);
-  // Nothing is sent through this provider. With it, a channel that has none is likely to be a mistake.
-  await api("PUT", "/v1/settings/providers/hooks", { kind: "webhook" });
-  await apply("Refuse them");
 
   const { data } = await api("GET", "/v1/settings");
   const stored = Object.fromEntries(data.map(({ section, name, stored }) => [`${section}.${name}`, stored]));
@@ -192,7 +189,6 @@ async function checklistAppliesWhatInitWrites({ page, api, open, click, sees }) 
     "environments.staging": { outbox: true, inbox: true },
     "caps.per_recipient": { ...cap, on_limit: "defer" },
     "classes.receipt": {},
-    "outbox.fallback": { value: false },
   };
   for (const name of ["transactional", "digest", "marketing"]) {
     expected[`classes.${name}`] = { caps: ["per_recipient"] };

@@ -6,7 +6,6 @@ const { checkScreen } = require("./page-checks.cjs");
 const { PASSWORD, until } = require("./stage.cjs");
 
 const { SMTP_URL, IMAP_ADDRESS, IMAP_PASSWORD } = process.env;
-const REFUSAL = "Refuse live messages for channels without a provider";
 const [ADMIN, COLLEAGUE] = ["ann@example.com", "li@example.com"];
 
 /** The newest email of a mailbox, without its quoted-printable encoding, or "" if it has none. */
@@ -38,7 +37,6 @@ async function connectsTheMailServer(admin) {
   await field("URL").fill(SMTP_URL.replace("smtp:", "http:"));
   await field("From").fill("Shop <shop@example.com>");
   await rejects("URL", /smtp/);
-  assert(await dialog.getByRole("checkbox", { name: REFUSAL }).isChecked());
   await checkScreen(admin, "provider-form");
   assert.equal(await page.getByText("No providers yet").count(), 1);
 
@@ -85,8 +83,6 @@ async function addsStaging(admin) {
   assert.equal(await field("Name").inputValue(), "staging");
   await submit();
   await entry("staging").getByText("Everything goes to the outbox").waitFor();
-  for (const checked of [true, false]) await page.getByRole("switch", { name: REFUSAL, checked }).click();
-  await page.getByRole("switch", { name: REFUSAL, checked: true }).waitFor();
   await checkScreen(admin, "general-changed");
 
   await entry("staging").getByRole("button", { name: "Edit" }).click();
@@ -222,7 +218,6 @@ async function replacesTheProvider(admin) {
   await button(dialog, "SMTP").click();
   await field("URL").fill(SMTP_URL.replace("//", "//shop@"));
   await field("Password").fill("not needed here");
-  assert.equal(await dialog.getByRole("checkbox", { name: REFUSAL }).count(), 0);
   assert.equal(await field("From").inputValue(), "Shop <shop@example.com>");
   await submit();
   await backup.getByText("The check failed").waitFor();
@@ -245,7 +240,7 @@ async function replacesTheProvider(admin) {
   await submit("Take out of channel");
   await card("smtp").getByText("No channel uses this provider").waitFor();
   await choose("Actions for smtp-2", "Delete");
-  await dialog.getByText("its messages then are refused").waitFor();
+  await dialog.getByText("its messages are then not sent").waitFor();
   await submit("Delete provider");
   await card("smtp").getByText("Email has no provider").waitFor();
 

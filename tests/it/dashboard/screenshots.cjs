@@ -109,7 +109,6 @@ async function setUpShop(url) {
   await belfry(`settings set providers.smtp kind=smtp url=${await startMailServer()} from=shop@example.com`);
   await belfry("settings set providers.bell kind=inbox");
   await belfry("settings set http.public_url https://notify.example.com");
-  await belfry("settings set outbox.fallback false");
   const message = '--class receipt --template order_shipped --data {"order":42} --reference order-42';
   const send = (name) => belfry(`send --key order-42/shipped/${name} --to ${name}@example.com ${message}`);
   const [id] = (await send("bob")).match(/ntf_\w+/);

@@ -1,4 +1,4 @@
-//! `outbox.fallback`: what happens to a live message for a channel without a provider.
+//! What happens to a live message for a channel without a provider.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::{MAIN, PASSWORD, email, outcome, smtp_provider, start, start_mail_server, start_on};
+use super::{MAIN, PASSWORD, delete, email, outcome, smtp_provider, start, start_mail_server, start_on};
 use crate::events::{publish, source_config};
 use crate::integrations::SMTP_CONFIG;
 use crate::integrations::smtp::SmtpClient;
@@ -15,6 +15,8 @@ use crate::server::{KEY, LiveServer};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const FALLBACK: &str = "/v1/settings/outbox/fallback";
+/// Keeps the test's server from turning the fallback on.
+const DEFAULT_FALLBACK: &str = "[outbox]\n";
 /// Only the inbox has a provider.
 const REFUSING: &str = "
 [outbox]
@@ -54,10 +56,6 @@ fn channels_of(server: &LiveServer, id: &str) -> Value {
     notification["deliveries"].as_array().unwrap().iter().map(|delivery| delivery["channel"].clone()).collect()
 }
 
-fn warning_keys(server: &LiveServer) -> Vec<Value> {
-    server.get("/v1/settings")["warnings"].as_array().unwrap().iter().map(|warning| warning["key"].clone()).collect()
-}
-
 #[test]
 fn every_way_of_sending_refuses_a_channel_without_a_provider() {
     let broker = RedisServer::start_default();
@@ -71,7 +69,6 @@ fn every_way_of_sending_refuses_a_channel_without_a_provider() {
     let schedule = json!({"cron": "0 9 * * *", "time_zone": "UTC", "notification": plain});
     for (method, path, body) in [
         ("POST", "notifications", plain.clone()),
-        ("POST", "notifications", note("receipt", json!({"to": ann, "channels": ["inbox", "email"]}))),
         ("POST", "notifications", note("receipt", json!({"to": ann, "channels": ["push", "email"], "partial": true}))),
         ("POST", "notifications", note("digest", json!({"to": ann}))),
         ("POST", "codes", json!({"recipient": "ann", "purpose": "login"})),
@@ -101,15 +98,15 @@ fn every_way_of_sending_refuses_a_channel_without_a_provider() {
 }
 
 #[test]
-fn workflows_escalations_and_partial_requests_skip_the_channel() {
+fn the_channel_is_skipped_if_another_can_be_used() {
     let server = start(REFUSING);
     prepare(&server);
     let ann = json!({"recipient": "ann"});
-    let partial = note("receipt", json!({"to": ann, "channels": ["email", "inbox"], "partial": true}));
+    let named = note("receipt", json!({"to": ann, "channels": ["email", "inbox"]}));
     for (key, request, skipped) in [
-        ("partial", partial, json!({"email": "no_provider"})),
+        ("named", named, json!({"email": "no_provider"})),
         ("next channel", note("either", json!({"to": ann})), json!({"email": "no_provider"})),
-        ("escalation", note("urgent", json!({"to": ann})), Value::Null),
+        ("escalation", note("urgent", json!({"to": ann})), json!({"email": "no_provider"})),
     ] {
         let receipt = server.post("/v1/notifications", &key.replace(' ', "-"), &request);
         assert_eq!(receipt["skipped_channels"], skipped, "{key}");
@@ -134,25 +131,46 @@ fn workflows_escalations_and_partial_requests_skip_the_channel() {
 }
 
 #[test]
-fn a_node_with_a_real_provider_warns_until_the_fallback_is_turned_off() {
-    let mut server = start("");
-    let sms = json!({"class": "transactional", "to": {"phone": "+46701234567"}, "content": {"sms": "Hi"}});
+fn the_outbox_stands_in_only_until_the_first_real_provider() {
+    let mut server = start(DEFAULT_FALLBACK);
+    let sms = json!({"class": "security", "to": {"phone": "+46701234567"}, "content": {"sms": "Hi"}});
+    let status_of = |server: &LiveServer, request: &Value| {
+        server.call_with_retries("POST", "/v1/notifications", Some("new"), Some(request)).0
+    };
+    server.put("/v1/settings/providers/bell", &json!({"kind": "inbox"}));
     let early_id = server.send("early", &sms);
     assert_eq!(outcome(&server, &early_id), "accepted by outbox");
+
     let stub = start_mail_server(&server, PASSWORD);
     server.put(MAIN, &smtp_provider(&stub, PASSWORD));
-    server.send("late", &sms);
-    wait_until("the node warns", TIMEOUT, || warning_keys(&server).contains(&json!("channels.sms")).then_some(()));
+    assert_eq!(status_of(&server, &sms), 422);
+    let both = json!({"class": "security", "channels": ["sms", "email"],
+        "to": {"phone": "+46701234567", "email": "ann@example.com"}, "content": {"subject": "Hi", "text": "Hi", "sms": "Hi"}});
+    let receipt = server.post("/v1/notifications", "both", &both);
+    assert_eq!(receipt["skipped_channels"], json!({"sms": "no_provider"}));
+    assert_eq!(outcome(&server, receipt["id"].as_str().unwrap()), "accepted by main");
 
+    assert!(delete(&server, MAIN).0 < 300);
+    assert_eq!(status_of(&server, &email("ann@example.com")), 422);
+    server.restart(DEFAULT_FALLBACK);
+    assert_eq!(status_of(&server, &email("ann@example.com")), 422);
+    assert_eq!(server.send("early", &sms), early_id, "a retry of an accepted request is still a duplicate");
+
+    server.put("/v1/settings/channels/sms", &json!({"providers": ["outbox"]}));
+    assert_eq!(outcome(&server, &server.send("listed", &sms)), "accepted by outbox");
     let (status, problem) = server.call_with_retries("PUT", FALLBACK, None, Some(&json!({"value": "no"})));
     assert_eq!((status, &problem["errors"][0]["pointer"]), (422, &json!("/value")), "{problem}");
-    server.put(FALLBACK, &json!({"value": false}));
-    assert!(!warning_keys(&server).contains(&json!("channels.sms")));
-    server.restart("");
-    assert_eq!(server.call_with_retries("POST", "/v1/notifications", Some("new"), Some(&sms)).0, 422);
-    assert_eq!(server.send("early", &sms), early_id, "a retry of an accepted request is still a duplicate");
-    server.put("/v1/settings/channels/sms", &json!({"providers": ["outbox"]}));
-    assert_eq!(outcome(&server, &server.send("new", &sms)), "accepted by outbox");
+    server.put(FALLBACK, &json!({"value": true}));
+    assert_eq!(outcome(&server, &server.send("chosen", &email("ann@example.com"))), "accepted by outbox");
+}
+
+#[test]
+fn the_outbox_never_stands_in_on_redis() {
+    let redis = RedisServer::start_default();
+    let server = start_on(&redis, DEFAULT_FALLBACK);
+    let (status, problem) =
+        server.call_with_retries("POST", "/v1/notifications", Some("k"), Some(&email("ann@example.com")));
+    assert_eq!((status, &problem["errors"][0]["code"]), (422, &json!("no_provider")), "{problem}");
 }
 
 #[test]

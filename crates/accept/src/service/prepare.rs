@@ -178,6 +178,7 @@ impl IntakeService {
         let policy = (self.platform.policy)();
         let validation = ValidationContext {
             people: Some(actors),
+            is_step: true,
             keeps_rules_v5,
             ..self.validation_context(&policy, context, self.platform.clock.now())
         };
@@ -353,6 +354,7 @@ impl IntakeService {
             link_sealer: &self.link_sealer,
             categories: &self.directory.categories,
             is_accepted_work: false,
+            is_step: false,
             keeps_rules_v5: false,
             is_preview: false,
             escalation: None,

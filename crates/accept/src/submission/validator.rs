@@ -239,9 +239,6 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
                 submission.slots.iter().map(|slot| slot.channel).filter(|channel| channel.is_push()).collect();
         }
         // The trigger's response or the broadcast's preview has already reported these.
-        if !self.context.is_accepted_work || self.context.is_preview {
-            warnings::check_providers(&self.context, &mut submission);
-        }
         if !self.context.is_accepted_work {
             warnings::check_class(&mut submission);
             warnings::check_placeholders(&submission.inputs.source, &mut submission.warnings);
@@ -297,7 +294,13 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         }
         let environment = &self.context.request_context.caller.environment;
         let recipients = self.context.request_context.recipients;
-        let addressing = channels::Addressing { to, recipients, policy: self.context.policy, environment };
+        let addressing = channels::Addressing {
+            to,
+            recipients,
+            policy: self.context.policy,
+            environment,
+            needs_named_channels: self.context.is_step,
+        };
         let selection = channels::select_channels(&mut self.request, class, escalation, addressing, &mut self.problems);
         if class.is_some_and(|class| self.is_held(&class.name, &selection.channels)) {
             return channels::ChannelSelection::default();

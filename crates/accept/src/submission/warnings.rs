@@ -6,7 +6,6 @@ use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_directory::categories::SECURITY_TEMPLATES;
-use belfry_domain::ending::OutboxUse;
 use belfry_domain::{ChannelKind, ReasonCode, State};
 use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_templates::email_risks::{EmailRisk, find_risks};
@@ -66,26 +65,6 @@ pub(crate) fn inspect_messages(submission: &mut Submission<'_>) -> usize {
         }
     }
     segments
-}
-
-/// Warns about a real message that only the outbox would take. A sample recipient has devices on every push
-/// platform, so one provider is enough for them.
-pub(crate) fn check_providers(context: &ValidationContext<'_>, submission: &mut Submission<'_>) {
-    let (policy, environment) = (context.policy, &context.request_context.caller.environment);
-    let lacks_provider = |channel: ChannelKind| {
-        policy.channel_providers(channel).next().is_none()
-            && policy.outbox_use(channel, environment) == OutboxUse::Fallback
-    };
-    let is_sample = context.id.is_none();
-    let mut channels = submission.slots.iter().map(|slot| slot.channel).filter(|channel| lacks_provider(*channel));
-    if let Some(channel) =
-        channels.find(|channel| !(is_sample && channel.is_push()) || ChannelKind::PUSH.into_iter().all(lacks_provider))
-    {
-        let message = format!(
-            "The channel {channel} has no provider, so its messages go to the outbox and reach nobody. Add one."
-        );
-        submission.warnings.add(WarningCode::ChannelWithoutProvider, message);
-    }
 }
 
 /// Warns about a built-in template that a person must get, in a class that they can turn off.

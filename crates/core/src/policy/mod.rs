@@ -61,7 +61,7 @@ pub struct Policy {
     pub email_headers: BTreeMap<String, BTreeMap<String, String>>,
     /// The providers of kind `outbox`.
     pub outbox_names: BTreeSet<String>,
-    /// The default providers of each channel. A channel without any uses [`OUTBOX_PROVIDER`].
+    /// The default providers of each channel that has any.
     pub routes: BTreeMap<ChannelKind, Vec<Route>>,
     /// Each channel's rules that select providers by class, tenant and brand. A channel with rules is also in `routes`.
     pub route_rules: BTreeMap<ChannelKind, Vec<routing::RouteRule>>,
@@ -79,7 +79,7 @@ pub struct Policy {
     pub inbox_environments: BTreeSet<String>,
     /// Whether the outbox serves the other channels while only the inbox has a provider.
     pub outbox_beside_inbox: bool,
-    /// Set by `outbox.fallback = false`: a real message never goes to the outbox for lack of a provider.
+    /// Whether a real message never goes to the outbox for lack of a provider.
     pub requires_provider: bool,
     /// Origins that may call every route that accepts a recipient's token (CORS); `*` allows any.
     pub cors_origins: Vec<String>,
@@ -227,8 +227,7 @@ impl Policy {
         falls_back || !self.may_send(channel, environment, address)
     }
 
-    /// Whether a message must be refused: it is meant to be really sent, its channel has no provider, and
-    /// `outbox.fallback` is off.
+    /// Whether a message is meant to be really sent, but its channel has no provider and the outbox may not stand in.
     #[must_use]
     pub fn lacks_provider(&self, channel: ChannelKind, environment: &str, address: &str) -> bool {
         self.requires_provider && !self.has_provider(channel) && self.may_send(channel, environment, address)
@@ -245,7 +244,12 @@ impl Policy {
     pub fn has_real_provider(&self) -> bool {
         let channels = self.routes.keys().filter(|channel| **channel != ChannelKind::Inbox);
         let mut routes = channels.flat_map(|channel| self.channel_providers(*channel));
-        routes.any(|route| route.provider != OUTBOX_PROVIDER && !self.outbox_names.contains(&route.provider))
+        routes.any(|route| !self.is_outbox(&route.provider))
+    }
+
+    #[must_use]
+    pub fn is_outbox(&self, provider: &str) -> bool {
+        provider == OUTBOX_PROVIDER || self.outbox_names.contains(provider)
     }
 
     #[must_use]

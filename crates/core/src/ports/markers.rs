@@ -22,6 +22,8 @@ pub enum Marker {
     Outdated,
     /// The store may hold names, categories, workspaces and the settings that go with them.
     People,
+    /// A node on SQLite has had a real provider, so the outbox no longer stands in for a missing one.
+    RealProvider,
     /// The store has format 0.4.
     Format4,
     /// The store has format 0.5.
@@ -40,7 +42,7 @@ pub enum Marker {
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::InboxRecords,
         Self::RecordsInHistory,
         Self::CopyInProgress,
@@ -48,6 +50,7 @@ impl Marker {
         Self::Copied,
         Self::Outdated,
         Self::People,
+        Self::RealProvider,
         Self::Format4,
         Self::Format5,
         Self::Format7,
@@ -70,6 +73,7 @@ impl Marker {
             Self::Copied => "copied",
             Self::Outdated => "outdated",
             Self::People => "people",
+            Self::RealProvider => "real_provider",
             Self::Format4 => "format_0.4",
             Self::Format5 => "format_0.5",
             Self::Format7 => "format_0.7",

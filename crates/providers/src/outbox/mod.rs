@@ -25,7 +25,7 @@ use belfry_domain::lane::OUTBOX_REF_PREFIX;
 use belfry_domain::notification::Collapse;
 use belfry_domain::outcome::{DuplicateProtection, OutcomeKind};
 use belfry_domain::timeline::ReceiptKind;
-use belfry_domain::{ChannelKind, Outcome, Reason, ReasonCode};
+use belfry_domain::{Outcome, Reason, ReasonCode};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
@@ -51,8 +51,8 @@ pub struct OutboxProvider {
     failure_switches: Arc<FailureInjector>,
     /// Temporary failures returned so far, per send. Held in memory, so a restart resets the counts.
     temporary_failure_counts: Mutex<SendCounter>,
-    /// The environments and channels of the messages stored since [`Self::take_uses`] was last called.
-    uses: Mutex<BTreeSet<(String, ChannelKind)>>,
+    /// The environments of the messages stored since [`Self::take_environments`] was last called.
+    environments: Mutex<BTreeSet<String>>,
 }
 
 impl OutboxProvider {
@@ -84,14 +84,14 @@ impl OutboxProvider {
             slow_delay,
             failure_switches,
             temporary_failure_counts,
-            uses: Mutex::default(),
+            environments: Mutex::default(),
         })
     }
 
-    /// Returns each environment and channel for which a message was stored since the last call, so that the node can
+    /// Returns each environment for which a message was stored since the last call, so that the node can
     /// warn about those that were not meant for the outbox.
-    pub fn take_uses(&self) -> BTreeSet<(String, ChannelKind)> {
-        std::mem::take(&mut self.uses.lock())
+    pub fn take_environments(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.environments.lock())
     }
 
     /// Returns the failure-injection switches, to be shared with the code that sets them.
@@ -113,8 +113,7 @@ impl OutboxProvider {
     /// the outcome if that failed. The call stays committed even if storing fails.
     async fn store_message(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Result<u64, Outcome> {
         call.commit().map_err(|_| not_accepted_outcome(ReasonCode::LeaseLost, "the lease expired before the call"))?;
-        let environment = environment_name(&outgoing.environment).to_owned();
-        self.uses.lock().insert((environment, outgoing.channel));
+        self.environments.lock().insert(environment_name(&outgoing.environment).to_owned());
         let message = OutboxMessage {
             seq: 0,
             at: self.clock.now(),

@@ -14,7 +14,7 @@ use belfry_domain::notification::Collapse;
 use belfry_domain::workflow::{PossibleSend, SendStep, Workflow};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::fields::FieldProblem;
-use belfry_request::warnings::{WarningCode, Warnings};
+use belfry_request::warnings::Warnings;
 
 use super::accept::Triggers;
 use super::people::actors_of;
@@ -65,8 +65,6 @@ impl Triggers {
         if !problems.is_empty() || channels.is_empty() || send.template.is_empty() {
             return problems;
         }
-        // These are then only the class's fallbacks, which few installations have providers for.
-        let are_channels_named = !send.channels.is_empty();
         let channels = channels.into_iter().map(|channel| channel.name().to_owned()).collect();
         let (send, recipients) = (SendStep { channels, ..send.clone() }, sample_recipient_with_devices());
         let context = RequestContext { recipients: &recipients, ..context };
@@ -79,12 +77,7 @@ impl Triggers {
             collapse,
             expires_at: None,
         };
-        let mut further_warnings = Warnings::default();
-        let mut problems = self.validate_step(context, &request, &results, &mut further_warnings).await;
-        if !are_channels_named {
-            further_warnings.remove(WarningCode::ChannelWithoutProvider);
-        }
-        warnings.merge(further_warnings);
+        let mut problems = self.validate_step(context, &request, &results, warnings).await;
         // Keep only retryable problems and those with the data. Others may concern channels on which no recipient has
         // an address.
         problems.retain(|problem| {

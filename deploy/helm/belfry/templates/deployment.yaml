@@ -76,9 +76,6 @@ spec:
             {{- with .Values.secret.encryptionKeys }}
             - { name: BELFRY__ENCRYPTION__KEYS_FILE, value: "/run/secrets/belfry/{{ . }}" }
             {{- end }}
-            {{- if eq (toString (.Values.outbox).fallback) "false" }}
-            - { name: BELFRY__OUTBOX__FALLBACK, value: "false" }
-            {{- end }}
             {{- if (.Values.history).url }}
             - { name: BELFRY__HISTORY__URL, value: {{ .Values.history.url | quote }} }
             - { name: BELFRY__HISTORY__MOVE_RECORDS, value: {{ .Values.history.moveRecords | quote }} }

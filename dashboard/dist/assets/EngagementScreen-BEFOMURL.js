@@ -1,0 +1,1 @@
+import{Mn as e,Pn as a,g as n,ir as r,nr as i}from"../app.js";import{t}from"./Engagement-FcZAocM-.js";var o=a(`<!> <!>`,1);function s(a){var s=o(),c=i(s);n(c,{});var l=r(c,2);t(l,{}),e(a,s)}export{s as default};

@@ -1,1 +1,0 @@
-import{Bt as e,Zt as t}from"./Overview-BVbl6LOU.js";var n=`Refuse live messages for channels without a provider`,r=e=>e?`are refused`:`go to the outbox and reach nobody`,i=e=>r(!t(e)),a=(t,n)=>e(t,{value:!n},`Saved. Live messages for a channel without a provider ${r(n)}.`);export{a as n,i as r,n as t};
