@@ -109,13 +109,7 @@ impl Layers {
         url_passwords::extract_passwords(&mut overrides, problems);
         let mut raw_env_values = BTreeMap::new();
         for Override { variable, key, text } in overrides {
-            let mut value = parse_env_value(&text);
-            for part in key.rsplit('.') {
-                value = Value::from(Dict::from([(part.to_owned(), value)]));
-            }
-            if let Value::Dict(_, tree) = value {
-                layers.push(Layer { origin: Origin::Env(variable), tree });
-            }
+            layers.push(Layer { origin: Origin::Env(variable), tree: tree_of(&key, parse_env_value(&text)) });
             raw_env_values.insert(key, text);
         }
         let unloaded_file_warning = unused::unloaded_file_warning(sources.file.as_deref());
@@ -150,10 +144,20 @@ impl Layers {
         &self.layers[0].tree
     }
 
+    pub fn add_default(&mut self, key: &str, value: Value) {
+        merge(&mut self.layers[0].tree, &tree_of(key, value));
+    }
+
     /// Returns the origin of the last layer that sets `key`.
     pub fn origin(&self, key: &str) -> Option<Origin> {
         self.layers.iter().rev().find(|layer| find(&layer.tree, key).is_some()).map(|layer| layer.origin.clone())
     }
+}
+
+/// Returns the tree that has only this value, at a dotted key.
+fn tree_of(key: &str, value: Value) -> Dict {
+    let nest = |value, name: &str| Value::from(Dict::from([(name.to_owned(), value)]));
+    key.rsplit('.').fold(value, nest).into_dict().unwrap_or_default()
 }
 
 /// Returns the settings of the `BELFRY__` variables, and reports or collects other variables with Belfry's prefix.

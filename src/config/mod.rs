@@ -21,6 +21,7 @@ use serde::Serialize;
 
 mod alerts;
 mod caps;
+mod channel_defaults;
 mod channel_list;
 mod check;
 mod class;
@@ -260,9 +261,12 @@ impl Config {
         let network = reader.read_section("network");
         let sandbox = reader.read_section("sandbox");
         let settings = reader.read_section("settings");
-        let channels = read_channels(reader);
         let providers =
             read_named_sections(reader, "providers", |reader, key| provider::read_provider(reader, key, registry));
+        if let Some(alerts) = &alerts {
+            channel_defaults::add_only_providers(reader, &providers, alerts);
+        }
+        let channels = read_channels(reader);
         let senders = read_named_sections(reader, "senders", |reader, key| reader.read_section(key));
         let environments = read_named_sections(reader, "environments", |reader, key| reader.read_section(key));
         let integrations = reader.read_section("integrations").map(IntegrationsConfig::with_target_classes);

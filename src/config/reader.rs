@@ -39,6 +39,15 @@ impl ConfigReader {
         self.problems.push(ConfigProblem { key: key.to_owned(), origin, message: message.into(), missing_key: None });
     }
 
+    /// Adds a default that depends on other sections. Call it before its own section is read.
+    pub fn add_default(&mut self, key: &str, value: Value) {
+        self.layers.add_default(key, value);
+        let section = key.split('.').next().unwrap_or(key);
+        if let Some(merged) = self.layers.merged().remove(section) {
+            self.tree.insert(section.to_owned(), merged);
+        }
+    }
+
     pub fn report_missing_key(&mut self, table: &str, name: &str, hint: String) {
         let origin = self.layers.origin(table).unwrap_or(Origin::Default);
         self.problems.push(ConfigProblem::for_missing_key(table, origin, MissingKey { name: name.to_owned(), hint }));

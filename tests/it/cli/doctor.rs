@@ -117,7 +117,8 @@ fn a_provider_finding_includes_the_address_and_the_cause() {
     // Bind and release a port to get an address that nothing listens on.
     let unused_address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let config = format!(
-        "[providers.near]\nkind = \"smtp\"\nurl = \"smtp://{unused_address}\"\nfrom = \"a@b.example\"\n\
+        "channels.email.providers = ['near', 'far']\n\
+         [providers.near]\nkind = \"smtp\"\nurl = \"smtp://{unused_address}\"\nfrom = \"a@b.example\"\n\
          [providers.far]\nkind = \"smtp\"\nurl = \"smtp://mail.invalid:2525\"\nfrom = \"a@b.example\"\n"
     );
     std::fs::write(dir.path().join("belfry.toml"), config).unwrap();

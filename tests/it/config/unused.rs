@@ -77,9 +77,19 @@ fn a_setting_that_another_replaces_is_reported() {
 }
 
 #[test]
-fn an_unused_provider_is_described_without_assuming_a_file() {
-    let message = ConfigDir::new().load(SMTP).unwrap().warnings().remove(0).message;
-    assert!(message.starts_with("is unused: channels.email.providers does not list it, so every email"), "{message}");
+fn a_channel_without_a_list_uses_its_only_provider() {
+    let spare = "providers.spare = { kind = 'smtp', url = 'smtp://localhost', from = 'a@example.com' }\n";
+    let alerts = "alerts.to.ops = { provider = 'spare', address = 'ops@example.com' }";
+    let providers_of = |text: &str| {
+        let config = ConfigDir::new().load(text).map_err(|errors| errors.to_string())?;
+        Ok::<_, String>(config.channels.values().flat_map(|channel| channel.providers.clone()).collect::<Vec<_>>())
+    };
+    assert_eq!(providers_of(SMTP).unwrap(), ["main"]);
+    assert_eq!(providers_of(&format!("{SMTP}{spare}{alerts}")).unwrap(), ["main"]);
+    assert_eq!(providers_of(&format!("{spare}{alerts}")).unwrap(), [""; 0]);
+    assert_eq!(providers_of(&format!("{SMTP}channels.email.providers = []")).unwrap(), [""; 0]);
+    let error = providers_of(&format!("{SMTP}{spare}")).unwrap_err();
+    assert!(error.contains("channels.email.providers: is required; list main, spare"), "{error}");
 }
 
 #[test]

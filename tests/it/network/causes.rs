@@ -50,7 +50,7 @@ fn each_failure_to_connect_has_its_own_cause() {
     // A label of over 63 characters fails in the resolver, which then asks no DNS server.
     cases.push((format!("https://{}.invalid", "a".repeat(64)), "unreachable: the host name could not be resolved"));
     let server = start_server(&receivers, "");
-    let mut providers = String::new();
+    let mut providers = "channels.email.providers = []\n".to_owned();
     for (index, (url, expected)) in cases.iter().enumerate() {
         let call = call(&server, &format!("e{index}"), url, "");
         assert!(call.starts_with(&format!("not_accepted {expected}")), "{call}");

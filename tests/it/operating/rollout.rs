@@ -33,7 +33,7 @@ fn roll_out(node: &LiveServer, password: &str) {
     let address = &*PROVIDER_ADDRESS;
     node.reload(&format!(
         "{SENDERS_CONFIG}[templates]\npath = '{{dir}}/templates'\n[classes.news]\nguarantee = 'at_least_once'\n\
-         [providers.unused]\nkind = 'smtp'\nurl = 'smtp://user@{address}'\nfrom = 'a@example.com'\n\
+         [providers.main]\nkind = 'smtp'\nurl = 'smtp://user@{address}'\nfrom = 'a@example.com'\n\
          password_file = '{{dir}}/password'\n"
     ));
 }
@@ -44,7 +44,7 @@ fn both_nodes_name_the_sections_that_differ_and_ignore_secrets_and_paths() {
         assert_eq!(reported_difference(&first), None);
         roll_out(&first, "one password");
         for node in [&first, &second] {
-            assert_eq!(reported_difference(node).unwrap(), "classes, providers, senders, templates");
+            assert_eq!(reported_difference(node).unwrap(), "channels, classes, providers, senders, templates");
         }
         roll_out(&second, "another password");
         assert_eq!(reported_difference(&first), None);
