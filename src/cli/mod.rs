@@ -14,7 +14,7 @@ use belfry_cli::{
 };
 use clap::{CommandFactory, FromArgMatches as _, Parser, Subcommand};
 
-use crate::config::{Config, ConfigErrors, ConfigSources, FROM_ENV_VAR};
+use crate::config::{CONVENTIONAL_CONFIG_FILE, Config, ConfigErrors, ConfigSources, FROM_ENV_VAR};
 
 mod alerts;
 mod check_config;
@@ -40,7 +40,7 @@ mod version;
 #[derive(Parser)]
 #[command(name = "belfry", version, after_help = AFTER_HELP)]
 pub struct Cli {
-    /// Configuration file, merged over the embedded defaults
+    /// Configuration file; default: ./belfry.toml, if it exists
     #[arg(long, global = true, env = "BELFRY_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
     /// Take PORT, REDIS_URL and DATABASE_URL from the environment, and treat empty variables as unset [env:
@@ -174,6 +174,8 @@ enum Command {
 /// Configuration sources and output settings for the commands that need the whole configuration.
 struct ServerContext {
     sources: ConfigSources,
+    /// Whether `--config` or its variable names the file.
+    is_file_named: bool,
     output: OutputStyle,
 }
 
@@ -183,14 +185,24 @@ impl ServerContext {
     /// # Errors
     /// All configuration problems; they map to exit code 78.
     fn load_config(&self) -> Result<Config, ConfigErrors> {
-        Config::load(&self.sources).inspect(|config| config.network.to_network().install())
+        let config = Config::load(&self.sources)?;
+        let config = if self.is_file_named { config } else { config.check_unnamed_file()? };
+        config.network.to_network().install();
+        Ok(config)
     }
 
     /// Returns the context for the commands of [`belfry_cli`].
     fn client_context(&self) -> belfry_cli::CommandContext {
         let sources = self.sources.clone();
-        let load_config = move || Ok(Config::load(&sources)?.to_cli_config());
-        belfry_cli::CommandContext::new(self.output, self.sources.file.clone(), Box::new(load_config))
+        // The file may need secrets that only the server's environment has. A client does without one that nobody named.
+        let without_file = (!self.is_file_named).then(|| ConfigSources { file: None, ..self.sources.clone() });
+        let load_config = move || {
+            let config =
+                Config::load(&sources).or_else(|errors| without_file.as_ref().map_or(Err(errors), Config::load));
+            Ok(config?.to_cli_config())
+        };
+        let named_file = self.sources.file.clone().filter(|_| self.is_file_named);
+        belfry_cli::CommandContext::new(self.output, named_file, Box::new(load_config))
     }
 }
 
@@ -198,11 +210,12 @@ impl ServerContext {
 pub fn main() -> ExitCode {
     let mut sources = ConfigSources::from_environment(None);
     let cli = parse_command_line(&sources);
-    sources.file = cli.config;
+    let is_file_named = cli.config.is_some();
+    sources.file = cli.config.or_else(|| Some(PathBuf::from(CONVENTIONAL_CONFIG_FILE)).filter(|path| path.is_file()));
     if cli.from_env {
         sources.env.insert(FROM_ENV_VAR.into(), "true".into());
     }
-    let context = ServerContext { sources, output: OutputStyle::new(cli.output) };
+    let context = ServerContext { sources, is_file_named, output: OutputStyle::new(cli.output) };
     match run(&context, cli.command) {
         Ok(exit) => exit.into(),
         Err(error) => {

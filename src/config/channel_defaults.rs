@@ -16,7 +16,7 @@ pub(super) fn add_only_providers(
     providers: &BTreeMap<String, ProviderConfig>,
     alerts: &AlertsConfig,
 ) {
-    for channel in ChannelKind::ALL {
+    for &channel in ChannelKind::ALL {
         let key = format!("channels.{channel}.providers");
         let candidates = providers.iter().filter(|(name, provider)| {
             provider.channel == Some(channel) && alerts.to.values().all(|target| target.provider != **name)

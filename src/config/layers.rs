@@ -10,8 +10,8 @@ use figment::value::{Dict, Value};
 use super::otel::OtelVariables;
 use super::platform::{Platform, listen_on_pod_ip_family};
 use super::problem::{ConfigProblem, Origin};
+use super::url_passwords;
 use super::variables::{self, VariableKind};
-use super::{ConfigWarning, unused, url_passwords};
 
 /// The complete, commented defaults.
 pub const DEFAULTS: &str = include_str!("../../config/default.toml");
@@ -70,7 +70,6 @@ pub(super) struct Layers {
     pub unknown_variables: Vec<String>,
     pub platform: Platform,
     pub otel: OtelVariables,
-    pub unloaded_file_warning: Option<ConfigWarning>,
 }
 
 /// A setting from an environment variable.
@@ -112,9 +111,8 @@ impl Layers {
             layers.push(Layer { origin: Origin::Env(variable), tree: tree_of(&key, parse_env_value(&text)) });
             raw_env_values.insert(key, text);
         }
-        let unloaded_file_warning = unused::unloaded_file_warning(sources.file.as_deref());
         let otel = OtelVariables::read(sources, &mut layers);
-        Self { layers, raw_env_values, unknown_variables, platform, otel, unloaded_file_warning }
+        Self { layers, raw_env_values, unknown_variables, platform, otel }
     }
 
     /// Returns these layers with the stored settings right above the defaults.

@@ -25,6 +25,7 @@ mod channel_defaults;
 mod channel_list;
 mod check;
 mod class;
+mod conventional_file;
 mod escalation;
 mod events;
 mod history;
@@ -65,6 +66,7 @@ pub use belfry_telemetry::config::{LogConfig, LogFormat};
 pub use belfry_telemetry::traces::config::TracesConfig;
 pub use caps::{CapConfig, CapDimensionConfig};
 pub use class::{ClassConfig, DefaultsConfig, DeliveryGuarantee, QuietHoursConfig, RetryConfig};
+pub use conventional_file::CONVENTIONAL_CONFIG_FILE;
 pub use events::{SinkConfig, SourceConfig};
 pub use history::HistoryConfig;
 pub use integrations::{IntegrationsConfig, SmtpIntegrationConfig, TargetConfig};
@@ -85,7 +87,6 @@ pub use sections::{
 };
 pub use senders::SenderConfig;
 pub use show::{EffectiveSetting, SettingValue};
-pub use unused::CONVENTIONAL_CONFIG_FILE;
 pub use warnings::ConfigWarning;
 
 /// The environment variable that supplies the first admin API key.

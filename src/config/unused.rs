@@ -1,31 +1,11 @@
 //! Warnings about settings that are given but have no effect, because the feature that reads them is off.
 
-use std::path::Path;
-
 use belfry_brokers::TransportKind;
 use belfry_core::ports::journal::SinkEventKind;
 use belfry_domain::ChannelKind;
 
 use super::layers::find;
 use super::{Config, ConfigWarning, StoreKind};
-
-/// The configuration file that `init` writes. It is not read automatically: `--config` or `BELFRY_CONFIG` must name it.
-pub const CONVENTIONAL_CONFIG_FILE: &str = "belfry.toml";
-
-/// Returns a warning if the working directory has a [`CONVENTIONAL_CONFIG_FILE`] other than `loaded_file`.
-pub(super) fn unloaded_file_warning(loaded_file: Option<&Path>) -> Option<ConfigWarning> {
-    let conventional_path = Path::new(CONVENTIONAL_CONFIG_FILE).canonicalize().ok().filter(|path| path.is_file())?;
-    let reason = match loaded_file {
-        Some(file) if file.canonicalize().is_ok_and(|file| file == conventional_path) => return None,
-        Some(file) => format!("the configuration is read from {}", file.display()),
-        None => format!("to use it, restart with --config {CONVENTIONAL_CONFIG_FILE} or set BELFRY_CONFIG"),
-    };
-    Some(ConfigWarning {
-        key: format!("./{CONVENTIONAL_CONFIG_FILE}"),
-        message: format!("exists but is not in use; {reason}"),
-        is_serious: false,
-    })
-}
 
 struct UnusedSettings<'a> {
     config: &'a Config,

@@ -40,7 +40,6 @@ impl Config {
             .chain(self.smtp_class_warning())
             .chain(self.content_retention_warnings())
             .chain(self.duplicate_title_warnings())
-            .chain(self.layers.unloaded_file_warning.clone())
             .chain(self.platform_warnings())
             .chain(self.otel_warnings())
             .chain(self.network_warning())

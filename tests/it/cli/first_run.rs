@@ -8,8 +8,6 @@ use serde_json::{Value, json};
 use super::run;
 use super::server_process::ServerProcess;
 
-const UNUSED_CONFIG_MESSAGE: &str = "exists but is not in use";
-
 fn run_json(dir: &Path, args: &[&str]) -> Value {
     let output = run(dir, &[args, &["--output", "json"]].concat(), &[]);
     assert_eq!(output.code, 0, "{args:?}: {output:?}");
@@ -30,7 +28,6 @@ fn init_writes_a_valid_configuration_with_a_cap_and_overwrites_nothing() {
     assert_eq!(setting_value("classes.transactional.caps"), Some(&json!(["per_recipient"])));
     assert_eq!(setting_value("classes.receipt.caps"), Some(&json!([])));
     assert_eq!(["classes.code.resend_limit", "classes.security.resend_limit"].map(setting_value), [Some(&json!(8)); 2]);
-    assert_eq!(setting_value("outbox.fallback"), Some(&json!(true)));
     assert_eq!((setting_value("providers.main.kind"), &config_report["notes"]), (None, &json!([])));
 
     std::fs::write(dir.join("belfry.toml"), "# mine").unwrap();
@@ -72,7 +69,6 @@ fn init_supports_each_provider_and_lists_its_placeholder_keys() {
         assert_eq!(run_json(dir.path(), &["init", "--provider", kind])["example_keys"], json!(expected), "{kind}");
         let config: toml::Table = std::fs::read_to_string(dir.path().join("belfry.toml")).unwrap().parse().unwrap();
         assert_eq!(config["providers"]["main"]["kind"].as_str(), Some(kind));
-        assert_eq!(config["outbox"]["fallback"].as_bool(), Some(false));
         assert!(config["channels"].get(if kind == "expo" { "expo" } else { "email" }).is_some());
     }
 }
@@ -118,21 +114,31 @@ fn init_reports_an_invalid_flag_and_creates_no_files() {
 }
 
 #[test]
-fn an_unused_belfry_toml_is_reported() {
+fn belfry_toml_is_loaded_unless_it_would_leave_the_existing_store_behind() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
-    let is_noted =
-        |args: &[&str]| run(dir, &[&["check-config"][..], args].concat(), &[]).stdout.contains(UNUSED_CONFIG_MESSAGE);
-    assert!(!is_noted(&[]));
-    std::fs::write(dir.join("belfry.toml"), "").unwrap();
+    let write_config = |text: &str| std::fs::write(dir.join("belfry.toml"), text).unwrap();
+    let check = |args: &[&str]| run(dir, &[&["check-config"][..], args].concat(), &[]);
+    write_config("http.public_url = 'https://mine.example'");
     std::fs::write(dir.join("other.toml"), "").unwrap();
-    assert!(is_noted(&[]) && is_noted(&["--config", "other.toml"]));
-    assert!(!is_noted(&["--config", dir.join("belfry.toml").to_str().unwrap()]));
+    assert!(check(&[]).stdout.contains("mine.example"));
+    assert!(!check(&["--config", "other.toml"]).stdout.contains("mine.example"));
+    write_config("store.sqlite.path = 'other.db'");
+    assert_eq!(check(&[]).code, 0, "there is no store yet");
 
-    let server = ServerProcess::start(dir, &["--ephemeral", "--port", "0"], &[]);
-    server.signal(Signal::TERM);
-    let (_, log) = server.wait_for_exit();
-    assert!(log.contains(UNUSED_CONFIG_MESSAGE) && log.contains("--config belfry.toml"), "{log}");
+    write_config("");
+    drop(ServerProcess::start(dir, &["--port", "0"], &[]));
+    for (text, code) in [
+        ("store.sqlite.path = 'other.db'", 78),
+        ("store.kind = 'redis'", 78),
+        ("store.sqlite.path = './.belfry/belfry.db'", 0),
+    ] {
+        write_config(text);
+        let output = check(&[]);
+        let names_store = (output.stdout + &output.stderr).contains("another store than .belfry/belfry.db");
+        assert_eq!((output.code, names_store), (code, code != 0), "{text}");
+        assert_eq!(check(&["--config", "belfry.toml"]).code, 0, "{text}");
+    }
 }
 
 #[test]

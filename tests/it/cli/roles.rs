@@ -131,6 +131,7 @@ fn one_node_accepts_and_another_delivers() {
 #[test]
 fn without_a_config_a_command_uses_the_local_server_or_reports_what_is_missing() {
     let cluster = TestCluster::new();
+    std::fs::rename(cluster.dir().join("belfry.toml"), cluster.dir().join("node.toml")).unwrap();
     let no_server_output = run(cluster.dir(), &["restored"], &[]);
     assert!(
         no_server_output.code == 1
@@ -138,7 +139,7 @@ fn without_a_config_a_command_uses_the_local_server_or_reports_what_is_missing()
             && no_server_output.stderr.contains("--config"),
         "{no_server_output:?}"
     );
-    let node = cluster.start_node("api,worker,scheduler");
+    let node = ServerProcess::start(cluster.dir(), &["--port", "0", "--config", "node.toml"], &[BOOTSTRAP_KEY_ENV]);
     let no_key_output = run(cluster.dir(), &["restored"], &[]);
     assert!(
         no_key_output.code == 1 && no_key_output.stderr.contains("--api-key-file or BELFRY_API_KEY"),
