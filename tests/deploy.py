@@ -384,8 +384,10 @@ def compose(folder):
         check_stop_timeout(seconds(node["stop_grace_period"]), found)
     # An installation with an older .env keeps its settings.
     (folder / "older.env").write_text(f"BELFRY_BOOTSTRAP_KEY={KEY}\nREDIS_PASSWORD=a-password\nPOSTGRES_PASSWORD=another\n")
+    with (folder / "older.env").open("a") as file:
+        file.write(f"BELFRY__ENCRYPTION__KEYS={KEY}\n")
     env = env_of(services_with(folder / "older.env")["belfry-1"])
-    assert not {"BELFRY__HISTORY__RECORDS", "BELFRY__ENCRYPTION__KEYS"} & set(env)
+    assert "BELFRY__HISTORY__RECORDS" not in env
 
 
 def check_ports(manifests, config, host="0.0.0.0"):
@@ -449,7 +451,7 @@ def helm(folder):
         assert ("history.url" in found) == ("10.0.0.0/8" in str(found["http.trusted_proxies"])) == (values is most)
         assert found["history.records"] == (values is most)
         if values is least:
-            # Upgrading the chart adds neither setting by itself.
+            # Upgrading the chart adds no key by itself.
             assert not [name for name in env if "ENCRYPTION" in name]
         else:
             check_production_settings("helm", found)

@@ -63,7 +63,14 @@ impl Installation {
     pub(crate) async fn restart_with(&mut self, config: &str) -> Result<()> {
         self.stop_nodes().await?;
         let (config, http_keys) = config.split_once("[http]\n").unwrap_or((config, ""));
-        let config = format!("{}{config}\n[http]\nlisten = \"127.0.0.1:0\"\n{http_keys}", self.store.config());
+        let mut config = format!("{}{config}\n[http]\nlisten = \"127.0.0.1:0\"\n{http_keys}\n", self.store.config());
+        if !config.contains("public_url") {
+            config += "public_url = \"https://belfry.example.com\"\n";
+        }
+        if config.contains("[history]") && !config.contains("[encryption]") {
+            fs::write(self.store.folder.path().join("keys"), "fake-encryption-key-for-the-benchmarks-only")?;
+            config += "[encryption]\nkeys_file = \"keys\"\n";
+        }
         fs::write(self.store.folder.path().join("belfry.toml"), config)?;
         self.add_node().await
     }
@@ -77,7 +84,7 @@ impl Installation {
     pub(crate) async fn add_node_with(&mut self, variables: &[(&str, &str)]) -> Result<()> {
         let mut command = self.program.command();
         command.env("BELFRY_BOOTSTRAP_KEY", API_KEY).env("AWS_EC2_METADATA_DISABLED", "true");
-        command.envs(variables.iter().copied());
+        command.env("BELFRY__OUTBOX__FALLBACK", "true").envs(variables.iter().copied());
         command.current_dir(self.store.folder.path()).args(["serve", "--port", "0", "--config", "belfry.toml"]);
         command.args(self.flags);
         let node = ChildServer::start(&format!("belfry-{}", self.nodes.len() + 1), &mut command).await?;

@@ -53,7 +53,10 @@ impl Program {
             return Ok(true);
         }
         match benchmark {
-            "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
+            "growth" | "memory" | "history-memory" => {
+                self.accepts_config("[store.redis]\nallow_snapshots = true\n").await
+            }
+            "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
             "templates" | "campaign" => self.accepts_config("[templates]\nstored = []\n").await,
             "workflows" | "trigger" | "fan-out" | "fan-out-regression" => self.accepts_config("[workflows]\n").await,
             "history" | "trigger-postgres" | "records-growth" | "records-memory" | "streams" | "fairness"

@@ -39,6 +39,7 @@ impl StoreKind {
 pub(crate) struct StoreBackend {
     pub folder: TempDir,
     pub redis: Option<RedisServer>,
+    persistence: Persistence,
 }
 
 impl StoreBackend {
@@ -48,13 +49,16 @@ impl StoreBackend {
             StoreKind::Sqlite => None,
             StoreKind::Redis => Some(RedisServer::start(persistence).await?),
         };
-        Ok(Self { folder, redis })
+        Ok(Self { folder, redis, persistence })
     }
 
     /// Returns the `[store]` configuration section.
     pub(crate) fn config(&self) -> String {
         match &self.redis {
-            Some(redis) => format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n", redis.url()),
+            Some(redis) => {
+                let exemption = if self.persistence == Persistence::Disabled { "allow_snapshots = true\n" } else { "" };
+                format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n{exemption}", redis.url())
+            }
             None => "[store]\nkind = \"sqlite\"\n[store.sqlite]\npath = \"belfry.db\"\n".to_owned(),
         }
     }

@@ -20,9 +20,8 @@ x-node: &node
     BELFRY_BOOTSTRAP_KEY: ${BELFRY_BOOTSTRAP_KEY:?32 to 128 characters, in .env}
     BELFRY__STORE__REDIS__PASSWORD: ${REDIS_PASSWORD:?in .env}
     BELFRY__HISTORY__PASSWORD: ${POSTGRES_PASSWORD:?in .env}
-    # Passed on if .env sets them. Without the encryption key, Postgres cannot restore a Redis that has lost its data.
-    # To add the key to an older .env, see docs/configuration.md#add-a-key-later.
-    BELFRY__ENCRYPTION__KEYS:
+    BELFRY__ENCRYPTION__KEYS: ${BELFRY__ENCRYPTION__KEYS:?in .env, see docs/configuration.md#add-a-key-later}
+    # Passed on if .env sets them.
     BELFRY__HISTORY__RECORDS:
     HTTPS_PROXY:
     HTTP_PROXY:

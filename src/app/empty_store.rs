@@ -41,18 +41,11 @@ impl Stores {
         self.is_empty().await
     }
 
-    /// Returns the warnings about data that the store has left behind, or could lose.
-    pub(super) async fn startup_warnings(&self, config: &Config) -> Result<Vec<ConfigWarning>, StoreError> {
-        let to_warning = |risk| ConfigWarning {
-            key: "store.redis".into(),
-            message: format!("can lose messages: {risk}"),
-            is_serious: false,
-        };
-        let unused_file = self.unused_sqlite_file_warning(config).await?;
-        Ok(self.warnings().await.into_iter().map(to_warning).chain(unused_file).collect())
-    }
-
-    async fn unused_sqlite_file_warning(&self, config: &Config) -> Result<Option<ConfigWarning>, StoreError> {
+    /// Warns about the data that a new Redis store leaves behind in a SQLite file.
+    pub(super) async fn unused_sqlite_file_warning(
+        &self,
+        config: &Config,
+    ) -> Result<Option<ConfigWarning>, StoreError> {
         let path = &config.store.sqlite.path;
         // Only a server creates the file, so it has been used.
         let is_unused =

@@ -78,7 +78,7 @@ use policy::PolicyManager;
 use providers::ProviderFactory;
 use reload::{LiveConfig, LoadedConfig, SettingsSnapshot};
 pub use roles::{AllRolesRequiredError, Role, Roles};
-pub use stores::{StoreNotInitializedError, StoreOptions, StoreUnreachableError, Stores};
+pub use stores::{StoreNotInitializedError, StoreOptions, StoreUnreachableError, Stores, persistence_refusal};
 use templates::{load_templates, template_warnings};
 use tokio::sync::{mpsc, oneshot, watch};
 use workflow_folder::{load_workflows, workflow_warnings};
@@ -190,6 +190,9 @@ async fn start_node(
         initialize: true,
     };
     let stores = Stores::open(&config, options.ephemeral, store_options).await?;
+    if let Some(refusal) = persistence_refusal(&config.store.redis, &stores.persistence_risks().await) {
+        anyhow::bail!(refusal);
+    }
     let restore_marker = stores.restore_marker(&config)?;
     options.after_restore |= restore_marker.is_some();
     let was_empty = (options.after_restore || options.restore_if_empty)
@@ -210,7 +213,7 @@ async fn start_node(
         stores.refuse_outdated_store().await?;
         stores.refuse_lost_store(startup_monitor.as_ref()).await;
     }
-    let store_warnings = stores.startup_warnings(&config).await?;
+    let store_warnings = Vec::from_iter(stores.unused_sqlite_file_warning(&config).await?);
     stores.store_record_location(&config, startup_monitor.as_ref()).await?;
     let (mut stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     if was_empty && let Some(hold) = stores.holds.active_hold().await? {

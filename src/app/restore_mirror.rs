@@ -78,8 +78,7 @@ impl Stores {
                 ),
                 None => {
                     "the copy of Redis in Postgres was made without encryption.keys_file, so it needs the lost Redis's \
-                     secret. A backup has it, and a node that is still running puts it back; see \
-                     docs/restore.md#without-an-encryption-key"
+                     secret. Any backup of Redis has it; see docs/restore.md#restore-a-backup"
                         .into()
                 }
             }));

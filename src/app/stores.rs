@@ -244,7 +244,9 @@ impl Stores {
                 }
                 Ok(false) => {
                     let (location, prefix) = (redis_location(config), config.prefix.clone());
-                    let (problems, limitations) = (store.server_problems().await, store.server_limitations().await);
+                    let mut problems = store.server_problems().await;
+                    problems.extend(persistence_refusal(config, &store.persistence_risks().await));
+                    let limitations = store.server_limitations().await;
                     let replication_advice = store.replication_advice().await;
                     let error =
                         StoreNotInitializedError { location, prefix, problems, limitations, replication_advice };
@@ -371,10 +373,10 @@ impl Stores {
         }
     }
 
-    /// Returns warnings that an operator should know about, but that stop nothing.
-    pub async fn warnings(&self) -> Vec<String> {
+    /// Describes each Redis primary that is known to have no append-only file.
+    pub async fn persistence_risks(&self) -> Vec<String> {
         let StoreBackend::Redis(store) = &self.backend else { return Vec::new() };
-        store.persistence_warnings().await
+        store.persistence_risks().await
     }
 
     /// Describes how Redis's replication falls short of what a failure needs.
@@ -449,6 +451,18 @@ async fn wait_before_retry(error: &StoreError, options: &StoreOptions) {
 fn to_open_error(connect_error: RedisConnectError) -> anyhow::Error {
     let RedisConnectError { error, transient: is_transient } = connect_error;
     if is_transient { StoreUnreachableError(error.to_string()).into() } else { error.into() }
+}
+
+/// Returns why no node starts on servers with these [risks](Stores::persistence_risks). A running node never stops for them.
+#[must_use]
+pub fn persistence_refusal(config: &RedisConfig, risks: &[String]) -> Option<String> {
+    (!risks.is_empty() && !config.allow_snapshots).then(|| {
+        format!(
+            "{}. Set `appendonly yes`. If your service has no such setting, set store.redis.allow_snapshots = true; see \
+             docs/redis.md#persistence",
+            risks.join(". ")
+        )
+    })
 }
 
 /// Formats the servers' hosts and ports, never including credentials.

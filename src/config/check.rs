@@ -11,7 +11,9 @@ use hyper::Uri;
 
 use super::problem::{ConfigProblem, MissingKey, Origin};
 use super::sections::{EnvironmentConfig, RedisConfig};
-use super::{ChannelConfig, Config, HttpConfig, ProviderConfig, caps, class, rate_limits, route_rules, routes};
+use super::{
+    ChannelConfig, Config, HttpConfig, ProviderConfig, StoreKind, caps, class, rate_limits, route_rules, routes,
+};
 
 /// Validates the configuration. `known_problems` holds the problems already found, so that none is reported twice.
 pub(super) fn check(
@@ -30,13 +32,7 @@ pub(super) fn check(
     validator.check_nonzero_and_nonempty_values(config);
     validator.check_log_level(&config.log.level);
     validator.check_redis(&config.store.redis);
-    // Inferring Redis would start an installation that has used SQLite so far on an empty store.
-    let is_set = |key| origin_of(key) != Origin::Default;
-    if is_set("store.redis.url") && !is_set("store.kind") && !validator.has_problem("store.redis.url") {
-        let message = "is set, but store.kind is not, so each node would have its own SQLite store and send its own copy \
-                       of a repeated request. Set store.kind = \"redis\", or remove the URL";
-        validator.report("store.redis.url", message);
-    }
+    validator.check_store_choice(config);
     for (kind, channel) in &config.channels {
         validator.check_channel(config, *kind, channel);
     }
@@ -197,6 +193,26 @@ impl ConfigValidator<'_> {
                 "log.level",
                 "expected error, warn, info, debug or trace, or levels by target such as \"info,belfry::engine=debug\"",
             );
+        }
+    }
+
+    fn check_store_choice(&mut self, config: &Config) {
+        let origin_of = self.origin_of;
+        // Inferring Redis would start an installation that has used SQLite so far on an empty store.
+        let is_set = |key| origin_of(key) != Origin::Default;
+        if is_set("store.redis.url") && !is_set("store.kind") && !self.has_problem("store.redis.url") {
+            let message = "is set, but store.kind is not, so each node would have its own SQLite store and send its own copy \
+                           of a repeated request. Set store.kind = \"redis\", or remove the URL";
+            self.report("store.redis.url", message);
+        }
+        // A generated key would differ between the nodes.
+        let has_copy_of_redis = config.store.kind == StoreKind::Redis && config.history.url.is_some();
+        let has_key = is_set("encryption.keys_file") || is_set("encryption.keys");
+        if has_copy_of_redis && !has_key {
+            let message = "is required with Redis and history.url, or the copy in Postgres cannot be read once Redis has lost \
+                           its data. Put the result of `openssl rand -hex 32` in that file or in BELFRY__ENCRYPTION__KEYS. \
+                           For a store that is in use, see docs/configuration.md#add-a-key-later";
+            self.report("encryption.keys_file", message);
         }
     }
 

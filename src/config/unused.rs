@@ -53,7 +53,8 @@ impl UnusedSettings<'_> {
                 self.warn("store.redis.url".into(), reason, true);
             } else {
                 let login_keys = ["user", "password", "password_file", "ca", "ca_file", "pinned_certificates"];
-                let keys = [&login_keys[..], &["durability", "shards", "prefix", "allow_eviction"]].concat();
+                let keys = [&login_keys[..], &["durability", "shards", "prefix", "allow_eviction", "allow_snapshots"]]
+                    .concat();
                 self.note("store.redis", &keys, "store.kind is \"sqlite\"");
             }
         }

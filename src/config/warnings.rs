@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use belfry_api::key_format::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_domain::ChannelKind;
 
-use super::{Config, Origin, StoreKind, caps, class};
+use super::{Config, Origin, caps, class};
 
 /// A warning about one configuration key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,6 @@ impl Config {
             .chain(self.aws_profile_warnings())
             .chain(self.missing_alert_provider_warnings())
             .chain(self.single_alert_provider_warning())
-            .chain(self.encryption_key_warning())
             .collect()
     }
 
@@ -111,19 +110,6 @@ impl Config {
                 ),
                 is_serious: false,
             })
-        })
-    }
-
-    /// Warns if Postgres has a copy of Redis that only Redis can decrypt.
-    fn encryption_key_warning(&self) -> Option<ConfigWarning> {
-        let has_copy = self.store.kind == StoreKind::Redis && self.history.url.is_some();
-        (has_copy && self.encryption.keys().is_empty()).then(|| ConfigWarning {
-            key: "encryption.keys_file".into(),
-            message: "is not set, so if Redis loses its data, opt-outs, providers and users cannot be recovered from \
-                      Postgres. Run `openssl rand -hex 32`, put the result in that file or in \
-                      BELFRY__ENCRYPTION__KEYS, keep a copy elsewhere, and restart all nodes together"
-                .into(),
-            is_serious: true,
         })
     }
 

@@ -129,7 +129,8 @@ impl Installation {
     fn store_settings(&self) -> Vec<(&str, Value)> {
         let mut settings = vec![("store.kind", if self.store == Store::Sqlite { "sqlite" } else { "redis" }.into())];
         if self.store != Store::Sqlite {
-            settings.push(("store.redis.url", self.redis_url().into()));
+            settings
+                .extend([("store.redis.url", self.redis_url().into()), ("store.redis.allow_snapshots", true.into())]);
         }
         if let Some(count) = self.other_shard_count {
             settings.extend([("store.redis.prefix", "resharded".into()), ("store.redis.shards", count.into())]);

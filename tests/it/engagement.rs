@@ -235,7 +235,7 @@ fn slow_a_click_during_an_outage_of_the_history_store_redirects_and_is_recorded_
 #[test]
 fn only_sinks_that_subscribe_get_opens_and_clicks() {
     let redis = RedisServer::start_default();
-    for store in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+    for store in [None, Some(redis.store_config())] {
         let runtime = Runtime::new().unwrap();
         let stubs = [(); 2].map(|()| HttpStub::start(&runtime));
         let mut config = CONFIG.to_owned();

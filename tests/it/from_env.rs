@@ -45,7 +45,7 @@ impl Platform {
         Self { redis, postgres: PostgresServer::start() }
     }
 
-    /// Starts `serve --from-env` with the platform's three variables, a bootstrap key and `extra_env`.
+    /// Starts `serve --from-env` with the platform's three variables, the keys and `extra_env`.
     fn start_node(&self, extra_env: &[(&str, &str)]) -> Node {
         let [port] = free_ports();
         let env = [
@@ -53,6 +53,9 @@ impl Platform {
             ("REDIS_URL", format!("redis://default:{SECRET}%2F%40@{}", self.redis.address())),
             ("DATABASE_URL", self.postgres.url().replace('@', &format!(":{SECRET}@"))),
             ("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY.to_owned()),
+            ("BELFRY__ENCRYPTION__KEYS", crate::server::HISTORY_KEY.to_owned()),
+            ("BELFRY__STORE__REDIS__ALLOW_SNAPSHOTS", "true".to_owned()),
+            ("BELFRY__OUTBOX__FALLBACK", "true".to_owned()),
         ];
         let env = Vec::from_iter(env.iter().map(|(name, value)| (*name, value.as_str())));
         Node::start(&["--from-env"], port, &[&env, extra_env].concat())
@@ -247,29 +250,21 @@ fn an_existing_installation_keeps_its_records_in_redis() {
 #[test]
 fn slow_the_dashboard_has_every_node_s_warnings_also_after_a_reload() {
     let platform = Platform::start();
-    let [first, second] = platform.start_two_nodes();
+    let config_file = tempfile::NamedTempFile::new().unwrap();
+    let first = platform.start_node(&[]);
+    let second = platform.start_node(&[("BELFRY_CONFIG", config_file.path().to_str().unwrap())]);
     let cookie = first.sign_in();
-    let is_only_key_warning = |warnings: &str| {
-        warnings.contains("encryption.keys_file is not set") && !warnings.contains("exists but is not in use")
-    };
-    let wait_for_warnings = |description: &str, is_expected: &dyn Fn(&str) -> bool| {
-        wait_until(description, TIMEOUT, || match &node_warnings(&first.overview(&cookie))[..] {
-            [one, other] => [(one, other), (other, one)]
-                .into_iter()
-                .any(|(of_first, of_second)| is_only_key_warning(of_first) && is_expected(of_second))
-                .then_some(()),
-            _ => None,
+    let warning = "traces.sample has no effect";
+    for (text, expected_count) in [("traces.sample = 0.5", 1), ("", 0)] {
+        std::fs::write(&config_file, text).unwrap();
+        second.process.signal(Signal::HUP);
+        wait_until("the dashboard has the nodes' warnings", TIMEOUT, || {
+            let nodes = node_warnings(&first.overview(&cookie));
+            let count = nodes.iter().filter(|warnings| warnings.contains(warning)).count();
+            (nodes.len() == 2 && count == expected_count).then_some(())
         });
-    };
-    let config_file = second.dir.path().join("belfry.toml");
-    std::fs::write(&config_file, "").unwrap();
-    second.process.signal(Signal::HUP);
-    wait_for_warnings("the file is named", &|warnings| warnings.contains("./belfry.toml exists but is not in use"));
-    std::fs::remove_file(&config_file).unwrap();
-    second.process.signal(Signal::HUP);
-    wait_for_warnings("the warning is gone", &is_only_key_warning);
-    assert_eq!(second.stop().matches("exists but is not in use").count(), 1);
-    assert!(first.stop().contains("openssl rand -hex 32"), "the log says at start how to add a key");
+    }
+    assert_eq!(second.stop().matches(warning).count(), 1);
 }
 
 #[test]

@@ -182,7 +182,7 @@ fn the_rust_client_repeats_a_trigger_after_a_reset_and_its_token_stays_valid() {
 fn a_store_copy_keeps_the_generation_its_topics_and_a_waiting_triggers_attachments() {
     let stores = [1, 2].map(|shards| {
         format!(
-            "store.kind = 'redis'\nstore.redis = {{ url = '{}', prefix = '{}', shards = {shards} }}\n",
+            "store.kind = 'redis'\nstore.redis = {{ url = '{}', prefix = '{}', shards = {shards}, allow_snapshots = true }}\n",
             shared(),
             unique_prefix()
         )

@@ -14,6 +14,8 @@ use tokio::runtime::Runtime;
 
 /// The API key with operator permissions.
 pub const KEY: &str = "an-operators-key-of-0123456789-abcdef";
+/// The encryption key of a server on Redis with history, unless the test has its own.
+pub const HISTORY_KEY: &str = "keykeykeykeykeykeykeykeykeykeykeykeykeykeykeykey";
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The shortest store timeout. A 503 that arrives sooner was not caused by a timeout.
 const MIN_STORE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -29,7 +31,7 @@ pub struct LiveServer {
 
 impl LiveServer {
     /// Starts with an ephemeral store. `sections` holds the configuration sections under test, in which `{dir}` expands
-    /// to the directory that `files` are written to.
+    /// to the directory that `files` are written to. Channels without a provider use the outbox, unless it has `[outbox]`.
     pub fn start(runtime: Runtime, sections: &str, files: &[(&str, &str)]) -> Self {
         let mut server = Self::new_unstarted(runtime, files);
         server.start_app(sections, true);
@@ -135,7 +137,18 @@ impl LiveServer {
 
     fn write_config_file(&self, sections: &str) -> ConfigSources {
         let config_path = self.dir.path().join("belfry.toml");
-        let text = format!("{}[engine]\npoll_interval = \"20ms\"\n{sections}", self.store_config);
+        let mut text = format!("{}[engine]\npoll_interval = \"20ms\"\n{sections}", self.store_config);
+        if !text.contains("[outbox]") {
+            text += "\n[outbox]\nfallback = true\n";
+        }
+        // Redis with history needs a key, which must then stay.
+        let key_file = self.dir.path().join("history-key");
+        let needs_key =
+            self.store_config.contains("'redis'") && (text.contains("[history]") || text.contains("history."));
+        if (needs_key || key_file.exists()) && !text.contains("encryption") {
+            std::fs::write(key_file, HISTORY_KEY).unwrap();
+            text += "\n[encryption]\nkeys_file = '{dir}/history-key'\n";
+        }
         std::fs::write(&config_path, text.replace("{dir}", &self.dir.path().to_string_lossy())).unwrap();
         ConfigSources { file: Some(config_path), env: [("BELFRY_BOOTSTRAP_KEY".to_owned(), KEY.to_owned())].into() }
     }
@@ -301,7 +314,7 @@ impl Drop for LiveServer {
 /// Runs `test` once on a server with SQLite and once on a server with its own Redis.
 pub fn on_both_stores(config: &str, test: impl Fn(&LiveServer)) {
     let redis = belfry_test_support::redis::RedisServer::start_default();
-    for store_config in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+    for store_config in [None, Some(redis.store_config())] {
         test(&LiveServer::start_with(Runtime::new().unwrap(), store_config.as_deref(), config, |_| ()));
     }
 }
@@ -309,7 +322,7 @@ pub fn on_both_stores(config: &str, test: impl Fn(&LiveServer)) {
 /// Runs `test` on two servers that share a Redis.
 pub fn on_two_nodes(config: &str, test: impl FnOnce(LiveServer, LiveServer)) {
     let redis = belfry_test_support::redis::RedisServer::start_default();
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store_config = redis.store_config();
     let [node_a, node_b] =
         [(); 2].map(|()| LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, config));
     test(node_a, node_b);

@@ -38,14 +38,15 @@ impl Source {
         let file = self.0.path().join("belfry.toml");
         let database = self.0.path().join("belfry.db");
         let keys = format!("encryption.keys_file = '{FIXTURE}/inputs/encryption-keys.txt'");
-        fs::write(&file, format!("store.sqlite.path = {database:?}\n{keys}\n{settings}")).unwrap();
+        fs::write(&file, format!("store.sqlite.path = {database:?}\noutbox.fallback = true\n{keys}\n{settings}"))
+            .unwrap();
         Config::load(&ConfigSources { file: Some(file), env: BTreeMap::new() }).unwrap()
     }
 }
 
 fn new_redis(shards: u16) -> String {
     format!(
-        "store.kind = 'redis'\nstore.redis = {{ url = '{}', prefix = '{}', shards = {shards} }}\n",
+        "store.kind = 'redis'\nstore.redis = {{ url = '{}', prefix = '{}', shards = {shards}, allow_snapshots = true }}\n",
         shared(),
         unique_prefix()
     )
@@ -222,7 +223,7 @@ async fn a_copy_stops_if_its_target_is_restarted_and_can_be_resumed() {
     let source = Source::new();
     let from = source.config("");
     let redis = RedisServer::start_default();
-    let to = source.config(&format!("store.kind = 'redis'\nstore.redis.url = '{}'", redis.url()));
+    let to = source.config(&redis.store_config());
     let redis = Mutex::new(redis);
     let checkpoint_count = AtomicUsize::new(0);
     let observer = |event| {
@@ -274,7 +275,7 @@ async fn a_target_without_room_is_refused_before_the_source_is_retired() {
     stores.installation.put_raw_snapshot("large", RawValue { body, attachments: Vec::new() }).await.unwrap();
     stores.close().await;
     let redis = RedisServer::start_default();
-    let to = source.config(&format!("store.kind = 'redis'\nstore.redis.url = '{}'", redis.url()));
+    let to = source.config(&redis.store_config());
 
     redis.query::<()>(&["CONFIG", "SET", "maxmemory", "4mb"]);
     let error = copy(&from, &to, &|_| Ok(())).await.unwrap_err().to_string();

@@ -121,8 +121,8 @@ impl RedisStore {
     }
 
     /// Describes each server that would lose acknowledged writes in a crash.
-    pub async fn persistence_warnings(&self) -> Vec<String> {
-        self.client.persistence_warnings().await
+    pub async fn persistence_risks(&self) -> Vec<String> {
+        self.client.persistence_risks().await
     }
 
     /// Returns what needs an operator's attention: server configuration problems, then the data that shards have lost,

@@ -12,8 +12,10 @@ replicas: 2
 redis:
   # Required. redis://…, redis+sentinel://… or redis+cluster://…, without a password. The chart does not install Redis.
   url: ""
-  # ack, fsync or replicas:N, which needs N+1 replicas for each primary (docs/redis.md#partitions).
-  durability: ack
+  # store.redis.durability, if not the default (docs/configuration.md#durability).
+  durability: ""
+  # Only for a service that has no append-only file (docs/redis.md#persistence).
+  allowSnapshots: false
 
 # Moves finished records from Redis to Postgres (docs/history.md), which saves about 95% of Redis's memory.
 history:

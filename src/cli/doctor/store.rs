@@ -7,7 +7,7 @@ use belfry_store_sqlite::backup::check_integrity;
 use super::host::check_creatable;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
 use crate::app::probe::OpenStoreError;
-use crate::app::{StoreNotInitializedError, Stores};
+use crate::app::{StoreNotInitializedError, Stores, persistence_refusal};
 use crate::config::{Config, StoreKind};
 
 pub(super) async fn check_store(
@@ -33,12 +33,12 @@ pub(super) async fn check_store(
     if let Ok(Some(_)) = stores.holds.active_hold().await {
         findings.push(RESTORE_HOLD_MESSAGE.into());
     }
-    let warnings = stores.warnings().await;
+    let risks = stores.persistence_risks().await;
     checks.push(match probe_result {
         Ok(_) if !findings.is_empty() => CheckResult::new("store", CheckVerdict::Finding, findings.join("\n")),
         Ok(_) => CheckResult::new(
             "store",
-            if warnings.is_empty() { CheckVerdict::Good } else { CheckVerdict::Note },
+            if risks.is_empty() { CheckVerdict::Good } else { CheckVerdict::Note },
             format!("opened successfully and writable. {}", stores.durability),
         ),
         Err(error) => {
@@ -50,7 +50,10 @@ pub(super) async fn check_store(
     });
     let redis_limitations = stores.limitations().await;
     checks.extend(redis_limitations.into_iter().map(redis_limitation_note));
-    checks.extend(warnings.into_iter().map(|warning| CheckResult::new("persistence", CheckVerdict::Note, warning)));
+    match persistence_refusal(&config.store.redis, &risks) {
+        Some(refusal) => checks.push(CheckResult::new("persistence", CheckVerdict::Finding, refusal)),
+        None => checks.extend(risks.into_iter().map(|risk| CheckResult::new("persistence", CheckVerdict::Note, risk))),
+    }
     checks.extend(stores.replication_advice().await.into_iter().map(replication_note));
     match (stores.worker_counter())().await {
         Ok(Some(0)) => checks.push(CheckResult::new(

@@ -45,7 +45,7 @@ fn on_sqlite(test: impl Fn(LiveServer)) {
 
 fn on_redis(test: impl Fn(LiveServer)) {
     let server = RedisServer::start(RedisOptions::default());
-    let store = format!("store.kind = \"redis\"\nstore.redis.url = \"{}\"\n", server.url());
+    let store = server.store_config();
     test(LiveServer::start_with(runtime(), Some(&store), &digest_config("2s"), |dir| {
         write_template(dir, TEMPLATE_TEXT)
     }));

@@ -23,7 +23,7 @@ fn runtime() -> Runtime {
 }
 
 fn redis_config(server: &RedisServer) -> String {
-    format!("store.kind = \"redis\"\nstore.redis.url = \"{}\"\n", server.url())
+    server.store_config()
 }
 
 fn on_sqlite(test: impl Fn(LiveServer)) {

@@ -30,7 +30,7 @@ fn versions_are_compared_within_a_workspace() {
 
 #[test]
 fn a_redrive_does_not_send_an_older_version() {
-    let config = "[outbox]\nfault_injection = true\n[classes.receipt]\nresend_limit = 0\nretry.max_attempts = 1\n";
+    let config = "[outbox]\nfallback = true\nfault_injection = true\n[classes.receipt]\nresend_limit = 0\nretry.max_attempts = 1\n";
     on_both_stores(config, |server| {
         server.put("/v1/brands/north", &json!({"name": "North"}));
         for failure in ["fail_next", "time_out_after_accept"] {

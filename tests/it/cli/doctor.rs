@@ -187,7 +187,7 @@ fn slow_history_is_checked_and_redis_memory_is_projected() {
     let (dir, redis, mut postgres) =
         (tempfile::tempdir().unwrap(), RedisServer::start_default(), PostgresServer::start());
     let (redis_url, postgres_url) = (redis.url(), postgres.url());
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{redis_url}'\n");
+    let store_config = redis.store_config();
     let history_config = format!("[history]\nurl = '{postgres_url}'\nmove_after = '0s'\n");
     let mut server = LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, &history_config);
     let request = json!({"class": "receipt", "channels": ["email"], "to": {"email": "ann@example.com"},
@@ -200,9 +200,11 @@ fn slow_history_is_checked_and_redis_memory_is_projected() {
         ("BELFRY__HTTP__LISTEN", listen_address.as_str()),
         ("BELFRY__STORE__KIND", "redis"),
         ("BELFRY__STORE__REDIS__URL", redis_url.as_str()),
+        ("BELFRY__STORE__REDIS__ALLOW_SNAPSHOTS", "true"),
+        ("BELFRY__ENCRYPTION__KEYS", crate::server::HISTORY_KEY),
         ("BELFRY__HISTORY__URL", postgres_url.as_str()),
     ];
-    let (env_with_history, env_without_history) = (&env[..], &env[..3]);
+    let (env_with_history, env_without_history) = (&env[..], &env[..5]);
     let () = redis.query(&["CONFIG", "SET", "maxmemory", "16mb"]);
     // A node stores its counters every few seconds. At 40 requests an hour, the projected memory without history is 17
     // MB, above `maxmemory`.
@@ -217,7 +219,7 @@ fn slow_history_is_checked_and_redis_memory_is_projected() {
     let env_with_empty_database =
         [env_without_history, &[("BELFRY__HISTORY__URL", empty_database_url.as_str())][..]].concat();
     wait_for_checks(dir.path(), &env_with_empty_database, &[("history", "finding", "history.adopt = ")], || ());
-    let env_with_new_store = [env[0], env[3]];
+    let env_with_new_store = [env[0], env[5]];
     wait_for_checks(dir.path(), &env_with_new_store, &[("history", "finding", "the store is new")], || ());
 
     postgres.sql("CREATE USER guest; GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC");

@@ -13,7 +13,7 @@ use crate::kill::sink::SmtpSink;
 fn slow_starting_after_a_restore_waits_for_an_unavailable_shard() {
     let (cluster, sink) = (Cluster::start(), SmtpSink::start());
     let store_config = format!(
-        "[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\nprefix = \"belfry\"\nshards = 16\n",
+        "[store]\nkind = \"redis\"\n[store.redis]\nallow_snapshots = true\nurl = \"{}\"\nprefix = \"belfry\"\nshards = 16\n",
         cluster.url()
     );
     let server_dir = ServerDir::with_store(&store_config, sink.address, "");

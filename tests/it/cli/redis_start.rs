@@ -34,7 +34,7 @@ impl Drop for BelfryProcess {
 fn spawn_belfry(folder: &std::path::Path, redis_url: &str, extra_config: &str) -> BelfryProcess {
     let config = format!(
         "[http]\nlisten = \"127.0.0.1:0\"\n[log]\nformat = \"json\"\n[store]\nkind = \"redis\"\n\
-         [store.redis]\nurl = \"{redis_url}\"\n{extra_config}"
+         [store.redis]\nallow_snapshots = true\nurl = \"{redis_url}\"\n{extra_config}"
     );
     std::fs::write(folder.join("belfry.toml"), config).unwrap();
     let log = std::fs::File::create(folder.join("log")).unwrap();
@@ -169,11 +169,7 @@ fn a_waiting_node_exits_cleanly_on_sigterm() {
 fn cli_commands_do_not_initialize_an_empty_redis() {
     let folder = tempfile::tempdir().unwrap();
     let redis = RedisServer::start_default();
-    std::fs::write(
-        folder.path().join("belfry.toml"),
-        format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n", redis.url()),
-    )
-    .unwrap();
+    std::fs::write(folder.path().join("belfry.toml"), redis.store_config()).unwrap();
     let run_command = |args: &[&str]| {
         let result = run_belfry(folder.path(), &[args, &["--config", "belfry.toml"]].concat());
         (result.status.code(), String::from_utf8(result.stdout).unwrap() + &String::from_utf8(result.stderr).unwrap())
@@ -195,11 +191,7 @@ fn cli_commands_do_not_initialize_an_empty_redis() {
     for expected_field in [&format!("\"store_at\":\"{}\"", redis.address())[..], "\"durability\":\"ack\""] {
         assert!(line.contains(expected_field), "{expected_field} in {line}");
     }
-    std::fs::write(
-        folder.path().join("belfry.toml"),
-        format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n", redis.url()),
-    )
-    .unwrap();
+    std::fs::write(folder.path().join("belfry.toml"), redis.store_config()).unwrap();
     wait_until("the worker is seen", TIMEOUT, || {
         run_command(&["doctor"]).1.contains("1 worker is running").then_some(())
     });
@@ -266,7 +258,7 @@ fn startup_waits_for_the_replica_that_durability_requires() {
 fn a_server_denied_redis_info_is_ready_and_warns_of_undetected_failovers() {
     let redis = RedisServer::start_default();
     let () = redis.query(&["ACL", "SETUSER", "default", "-info"]);
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store_config = redis.store_config();
     let server = LiveServer::start_with_store(tokio::runtime::Runtime::new().unwrap(), &store_config, "");
     let readiness = wait_until("the server is ready", TIMEOUT, || {
         Some(server.call("GET", "/readyz?verbose", None, None).1).filter(|readiness| readiness["ready"] == true)

@@ -24,7 +24,8 @@ impl TestCluster {
         let prefix = belfry_test_support::redis::unique_prefix();
         let folder = tempfile::tempdir().unwrap();
         let config = format!(
-            "[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\nprefix = \"{prefix}\"\n\
+            "outbox.fallback = true\n[store]\nkind = \"redis\"\n[store.redis]\nallow_snapshots = true\n\
+             url = \"{}\"\nprefix = \"{prefix}\"\n\
              [classes.receipt]\nguarantee = \"at_least_once\"\nlease = \"1s\"\nbudget_exempt = true\n",
             shared()
         );

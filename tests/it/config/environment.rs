@@ -6,7 +6,11 @@ const PASSWORD: &str = "hunter2/@:#";
 const ENCODED_PASSWORD: &str = "hunter2%2F%40%3A%23";
 
 fn load_from_env(pairs: &[(&str, &str)]) -> Result<Config, ConfigErrors> {
-    let common = [(FROM_ENV_VAR, "true"), ("BELFRY__HTTP__ALLOW_REMOTE", "true")];
+    let common = [
+        (FROM_ENV_VAR, "true"),
+        ("BELFRY__HTTP__ALLOW_REMOTE", "true"),
+        ("BELFRY__ENCRYPTION__KEYS", crate::server::HISTORY_KEY),
+    ];
     Config::load(&sources_with_env(&[&common, pairs].concat()))
 }
 
@@ -49,8 +53,7 @@ fn the_urls_of_hosting_platforms_are_accepted() {
         assert_eq!(config.history.postgres_options().unwrap().url, database_url);
         assert_eq!(config.origin("store.kind"), Origin::Env("REDIS_URL".into()));
         assert!(config.store_decides_record_location());
-        let warnings = config.warnings();
-        assert_eq!(Vec::from_iter(warnings.iter().map(|warning| warning.key.as_str())), ["encryption.keys_file"]);
+        assert_eq!(config.warnings(), []);
     }
 }
 

@@ -37,3 +37,15 @@ fn invalid_history_settings_name_their_key() {
         assert!(!errors.to_string().contains("deep-secret"), "{errors}");
     }
 }
+
+#[test]
+fn a_copy_of_redis_needs_an_encryption_key() {
+    let history = ("BELFRY__HISTORY__URL", "postgres://belfry@db/belfry");
+    let redis = ("BELFRY__STORE__KIND", "redis");
+    let key = ("BELFRY__ENCRYPTION__KEYS", crate::server::HISTORY_KEY);
+    let errors = Config::load(&sources_with_env(&[history, redis])).unwrap_err();
+    assert_eq!(Vec::from_iter(errors.problems.iter().map(|problem| &problem.key)), ["encryption.keys_file"]);
+    for env in [&[history, redis, key][..], &[history], &[redis]] {
+        assert!(Config::load(&sources_with_env(env)).is_ok(), "{env:?}");
+    }
+}

@@ -26,8 +26,12 @@ fn a_setting_is_reported_until_its_feature_is_on() {
             false,
             "integrations.smtp.enabled = true\nintegrations.smtp.class = 'receipt'",
         ),
-        (SMTP, "providers.main", true, "channels.email.providers = ['main']"),
-        (SMTP, "providers.main", true, "alerts.to.ops = { provider = 'main', address = 'ops@example.com' }"),
+        (
+            &format!("{SMTP}channels.email.providers = []"),
+            "providers.main",
+            true,
+            "alerts.to.ops = { provider = 'main', address = 'ops@example.com' }",
+        ),
         (REDIS_TRANSPORT, "transports.t", false, "sinks.s = { transport = 't', to = 'events' }"),
         (ROUTE, "routes.r", false, &format!("{REDIS_TRANSPORT}{source}")),
         (

@@ -96,7 +96,8 @@ async function servers(settings) {
   const [redisAt, apnsAt] = [`redis://127.0.0.1:${port}`, `https://127.0.0.1:${apns.port}`];
   fs.writeFileSync(
     `${folder}/belfry.toml`,
-    `store = { kind = "${store}", redis.url = "${redisAt}" }
+    `store = { kind = "${store}", redis.url = "${redisAt}", redis.allow_snapshots = ${store === "redis"} }
+    outbox.fallback = true
     channels.apns.providers = ["ios"]
     providers.ios = { kind = "apns", topic = "com.example.shop", team_id = "TEAM000001", key_id = "KEY0000001", key_file = "apns.p8", ca_file = "tls.pem", url = "${apnsAt}" }
     classes.receipt.retry = { base = "50ms", cap = "100ms" }

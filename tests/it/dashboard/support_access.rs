@@ -33,7 +33,7 @@ fn the_switches_survive_key_rotation_store_copy_and_restore() {
     fs::write(dir.join("keys"), &new_key).unwrap();
 
     let redis = RedisServer::start_default();
-    let store = format!("[store]\nkind = 'redis'\nredis.url = '{}'\n", redis.url());
+    let store = redis.store_config();
     let encryption = encryption.replace("{dir}", dir.to_str().unwrap());
     fs::write(dir.join("new.toml"), format!("{store}{encryption}")).unwrap();
     let args = ["store", "copy", "--from", "belfry.toml", "--to", "new.toml"];

@@ -40,7 +40,7 @@ pub(crate) fn source_config(url: &str, extra_keys: &str) -> String {
 }
 
 fn redis_store_config(store: &RedisServer) -> String {
-    format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", store.url())
+    store.store_config()
 }
 
 fn start_node(config: &str) -> LiveServer {

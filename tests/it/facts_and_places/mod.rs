@@ -106,7 +106,7 @@ fn check_every_cell(store_config: Option<&str>) {
 #[test]
 fn slow_every_fact_holds_in_every_place() {
     let redis = RedisServer::start_default();
-    let redis_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let redis_config = redis.store_config();
     // Side by side, so that they wait for the same minute.
     std::thread::scope(|scope| {
         scope.spawn(|| check_every_cell(None));

@@ -20,7 +20,7 @@ const INBOX_PATH: &str = "/v1/inbox/ann";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn redis_store(url: &str) -> String {
-    format!("store.kind = 'redis'\nstore.redis.url = '{url}'\n")
+    format!("store.kind = 'redis'\nstore.redis.url = '{url}'\nstore.redis.allow_snapshots = true\n")
 }
 
 fn inbox_request(title: &str) -> Value {

@@ -214,7 +214,7 @@ fn connections_lines_and_waits_are_bounded() {
 #[test]
 fn the_client_gets_a_temporary_failure_while_the_store_rejects_writes() {
     let store = RedisServer::start_default();
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", store.url());
+    let store_config = store.store_config();
     let server = LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, SMTP_CONFIG);
     let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
     store.query::<()>(&["CONFIG", "SET", "maxmemory", "1"]);

@@ -113,7 +113,8 @@ fn a_kill_in_the_middle_of_a_graceful_stop_loses_nothing() {
 fn copy_to_cluster(server_dir: &ServerDir) {
     let file = server_dir.folder().join("belfry.toml");
     fs::copy(&file, file.with_file_name("old.toml")).unwrap();
-    let redis = format!("url = '{}', prefix = '{}', shards = 3", shared_cluster(), unique_prefix());
+    let redis =
+        format!("url = '{}', prefix = '{}', shards = 3, allow_snapshots = true", shared_cluster(), unique_prefix());
     let store = format!("[store]\nkind = 'redis'\nredis = {{ {redis} }}\n");
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(SQLITE_CONFIG, &store)).unwrap();
     let args = ["store", "copy", "--from", "old.toml", "--to", "belfry.toml"];

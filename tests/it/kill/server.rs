@@ -23,6 +23,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// A server's working directory, with its configuration and log. It outlives the process.
 pub(crate) struct ServerDir {
     folder: TempDir,
+    uses_redis: bool,
 }
 
 impl ServerDir {
@@ -40,8 +41,13 @@ impl ServerDir {
                  retry = {{ base = \"20ms\", cap = \"200ms\", max_attempts = 50 }}\n"
             )
         };
+        let public_url =
+            if store_config.contains("public_url") { "" } else { "public_url = 'https://belfry.example.com'\n" };
+        let needs_key = store_config.contains("[history]") && !store_config.contains("[encryption]");
+        let encryption = if needs_key { "[encryption]\nkeys_file = 'history-key'\n" } else { "" };
+        fs::write(folder.path().join("history-key"), crate::server::HISTORY_KEY).unwrap();
         let config = format!(
-            "[http]\nlisten = \"127.0.0.1:0\"\n{store_config}\
+            "[http]\nlisten = \"127.0.0.1:0\"\n{public_url}{store_config}{encryption}\
              [channels.email]\nproviders = [\"main\"]\n\
              [providers.main]\nkind = \"smtp\"\nurl = \"smtp://{relay}\"\nfrom = \"Shop <no-reply@example.com>\"\n\
              {}{}{extra_config}",
@@ -49,7 +55,7 @@ impl ServerDir {
             class_config("marketing", "at_most_once"),
         );
         fs::write(folder.path().join("belfry.toml"), config).unwrap();
-        Self { folder }
+        Self { folder, uses_redis: store_config.contains("redis") }
     }
 
     pub(crate) fn folder(&self) -> &Path {
@@ -74,7 +80,11 @@ impl ServerDir {
     /// Like [`Self::start_program`], but returns at once.
     pub(crate) fn spawn_program(&self, program: &Path, extra_args: &[&str]) -> StartingServer<'_> {
         let log = fs::File::options().create(true).append(true).open(self.folder().join("log")).unwrap();
+        // The last release does not know this key.
+        let allows_snapshots =
+            self.uses_redis && std::env::var_os("BELFRY_TEST_OLDER").is_none_or(|older| older != program);
         let mut child = Command::new(program)
+            .envs(allows_snapshots.then_some(("BELFRY__STORE__REDIS__ALLOW_SNAPSHOTS", "true")))
             .args(["serve", "--port", "0", "--config", "belfry.toml"])
             .args(extra_args)
             .current_dir(self.folder())

@@ -153,8 +153,7 @@ impl World {
         );
         let routes: String = classes_and_channels().map(event_route).collect();
         let config = source_config(&broker.url(), "") + SMTP_CONFIG + CONFIG + &providers + &routes;
-        let store_config =
-            store.as_ref().map(|redis| format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()));
+        let store_config = store.as_ref().map(|redis| redis.store_config());
         let clock = Arc::new(ShiftedClock::waking_sleepers());
         let server =
             LiveServer::start_with_clock_and(runtime, store_config.as_deref(), &config, clock.clone(), write_files);

@@ -45,7 +45,7 @@ pub(super) fn archived_records(folder: &Path) -> Vec<Value> {
 #[test]
 fn slow_records_are_purged_only_after_the_archive_becomes_writable() {
     let redis = RedisServer::start_default();
-    let store_configs = [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))];
+    let store_configs = [None, Some(redis.store_config())];
     for_each_concurrently(store_configs, |store_config| {
         let config = format!("{FAST_PURGE_CONFIG}[archive]\npath = '{{dir}}/archive'\nrotate_after = '1s'\n");
         let block_archive_dir = |dir: &tempfile::TempDir| fs::write(dir.path().join("archive"), "").unwrap();
@@ -189,7 +189,7 @@ fn invalid_archive_and_reconcile_settings_are_reported_with_their_keys() {
 #[test]
 fn slow_a_node_without_the_archive_keeps_expired_records_until_it_is_abandoned() {
     let redis = RedisServer::start_default();
-    let store_configs = [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))];
+    let store_configs = [None, Some(redis.store_config())];
     for_each_concurrently(store_configs, |store_config| {
         let with_archive = "[archive]\npath = '{dir}/archive'\n";
         let mut server = LiveServer::start_with(Runtime::new().unwrap(), store_config.as_deref(), with_archive, |_| ());

@@ -80,5 +80,5 @@ fn check_ended_work_is_deleted(store: &str) {
 fn ended_work_is_deleted_on_both_stores() {
     check_ended_work_is_deleted("store.sqlite.path = '{dir}/belfry.db'\n");
     let redis = RedisServer::start_default();
-    check_ended_work_is_deleted(&format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()));
+    check_ended_work_is_deleted(&redis.store_config());
 }

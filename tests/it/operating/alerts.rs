@@ -29,7 +29,7 @@ pub(super) fn webhook_target_config(stub: &HttpStub) -> String {
 }
 
 pub(super) fn start_nodes<const N: usize>(redis: &RedisServer, config: &str) -> [LiveServer; N] {
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store_config = redis.store_config();
     let write_key = |dir: &tempfile::TempDir| std::fs::write(dir.path().join("key"), SIGNING_KEY).unwrap();
     [(); N].map(|()| LiveServer::start_with(Runtime::new().unwrap(), Some(&store_config), config, write_key))
 }

@@ -58,10 +58,11 @@ fn slow_an_idle_node_with_history_makes_few_store_calls() {
     postgres.sql("CREATE EXTENSION pg_stat_statements");
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("belfry.toml");
-    let store = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store = redis.store_config();
     let history = format!("[history]\nurl = '{}'\nrecords = true\nmove_after = '1s'\n", postgres.url());
     std::fs::write(&file, format!("{store}{history}")).unwrap();
-    let config = Config::load(&ConfigSources { file: Some(file), env: Default::default() }).unwrap();
+    let env = [("BELFRY__ENCRYPTION__KEYS".to_owned(), crate::server::HISTORY_KEY.to_owned())].into();
+    let config = Config::load(&ConfigSources { file: Some(file), env }).unwrap();
     let options =
         StartOptions { port: Some(0), sandbox_program: Some(env!("CARGO_BIN_EXE_belfry")), ..StartOptions::default() };
     drop(belfry_core::tls::crypto_provider().install_default());

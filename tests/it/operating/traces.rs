@@ -93,7 +93,7 @@ fn link_to(span: &Value) -> Value {
 #[test]
 fn a_trace_links_caller_to_receipt_on_either_store_and_has_no_personal_data() {
     let redis = belfry_test_support::redis::RedisServer::start_default();
-    for store_config in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+    for store_config in [None, Some(redis.store_config())] {
         let collector = MockCollector::start_with_status(StatusCode::OK);
         let config = format!("{}service = 'notify'\nheaders_file = '{{dir}}/headers'\n", collector.config_section);
         let server = LiveServer::start_with(Runtime::new().unwrap(), store_config.as_deref(), &config, |dir| {

@@ -100,7 +100,7 @@ fn base_config(relay_url: &str, extra_config: &str) -> String {
 
 fn with_fixture_on_both_stores(test: impl Fn(&ReceiptFixture)) {
     let redis = RedisServer::start_default();
-    for store_config in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+    for store_config in [None, Some(redis.store_config())] {
         test(&ReceiptFixture::with_store(new_runtime(), store_config.as_deref(), SIGNED_RECEIPTS_CONFIG, SIGNING_KEY));
     }
 }

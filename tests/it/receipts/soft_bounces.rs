@@ -90,7 +90,7 @@ fn a_full_mailbox_gets_no_campaigns_for_a_month_but_everything_else() {
 #[test]
 fn only_the_addresss_own_bounces_on_consecutive_sending_days_count() {
     let redis = RedisServer::start_default();
-    for store_config in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+    for store_config in [None, Some(redis.store_config())] {
         let newsletter = Newsletter::new(store_config.as_deref());
         newsletter.send(&[("once", FULL); 5]);
         let healthy = [("x", None), ("y", None)];

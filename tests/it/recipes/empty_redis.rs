@@ -90,9 +90,8 @@ fn with_the_recipe_s_key_an_empty_redis_gets_back_opt_outs_providers_and_users()
 }
 
 #[test]
-fn without_a_key_a_running_node_saves_the_secret_even_from_a_node_that_starts_first() {
-    let mut deployment = Deployment::paas();
-    deployment.variables.remove("BELFRY__ENCRYPTION__KEYS").unwrap();
+fn a_running_node_puts_the_secret_back_even_after_a_node_that_starts_first() {
+    let deployment = Deployment::paas();
     let node = deployment.set_up_with_a_user_and_an_opt_out();
     let install_key: String = deployment.redis.query::<Vec<String>>(&["KEYS", "*:install"]).remove(0);
     let read_secret = || deployment.redis.query::<Option<Vec<u8>>>(&["HGET", &install_key, "secret"]);

@@ -81,6 +81,9 @@ impl Deployment {
         };
         deployment.set(redis_variable, &deployment.redis.url());
         deployment.set(postgres_variable, &deployment.postgres.url());
+        if recipe == "paas" {
+            deployment.set("BELFRY__STORE__REDIS__ALLOW_SNAPSHOTS", "true");
+        }
         deployment.set("BELFRY__HTTP__LISTEN", "127.0.0.1:0");
         deployment.set("BELFRY__HTTP__PUBLIC_URL", "https://belfry.example.com");
         // The tests do not wait a minute for records to move, and read a node's log only once it has stopped.

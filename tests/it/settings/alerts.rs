@@ -32,7 +32,7 @@ fn run_cli(server: &LiveServer, args: &str) -> String {
 #[test]
 fn slow_a_stored_target_is_told_of_expired_messages_and_of_a_store_outage() {
     let redis = RedisServer::start_default();
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store_config = redis.store_config();
     let config = "[alerts]\ninterval = '100ms'\nafter = '2s'\n";
     let mut server = LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, config);
     let stub = start_mail_server(&server, PASSWORD);

@@ -37,6 +37,7 @@ impl Node {
         let listen = format!("127.0.0.1:{port}");
         let redis_url = redis.url();
         env.extend([("BELFRY__HTTP__LISTEN", &*listen), ("REDIS_URL", &*redis_url)]);
+        env.push(("BELFRY__STORE__REDIS__ALLOW_SNAPSHOTS", "true"));
         let dir = tempfile::tempdir().unwrap();
         Self { process: ServerProcess::start(dir.path(), &[], &env), port, _dir: dir }
     }

@@ -29,7 +29,7 @@ fn start(sections: &str) -> LiveServer {
 
 /// A node on Redis can be restarted without its workers.
 fn start_on(redis: &RedisServer, sections: &str) -> LiveServer {
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store_config = redis.store_config();
     LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, sections)
 }
 

@@ -127,7 +127,7 @@ fn summaries(events: &[Value]) -> Value {
 #[test]
 fn slow_a_reply_survives_a_restart_and_is_published_once_with_the_last_message_that_arrived() {
     let redis = RedisServer::start_default();
-    let stores = [SQLITE.to_owned(), format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url())];
+    let stores = [SQLITE.to_owned(), redis.store_config()];
     for_each_concurrently(stores, |store| {
         let mut replies = Replies::start(&store).add_sinks();
         let ann = json!({"recipient": "ann", "phone": ANN_PHONE});

@@ -18,7 +18,7 @@ use super::{ANN_PHONE, expect_final_state, sms_request};
 fn with_each_store(test: impl Fn(&TwilioApp)) {
     test(&TwilioApp::start(None));
     let server = RedisServer::start_default();
-    test(&TwilioApp::start(Some(&format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", server.url()))));
+    test(&TwilioApp::start(Some(&server.store_config())));
 }
 
 #[test]

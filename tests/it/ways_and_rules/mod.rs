@@ -204,7 +204,7 @@ fn check_every_cell(store_config: Option<&str>) {
 #[test]
 fn every_rule_holds_by_every_way_of_sending() {
     let redis = RedisServer::start_default();
-    let redis_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let redis_config = redis.store_config();
     // Side by side, so that they wait for the same minute.
     std::thread::scope(|scope| {
         scope.spawn(|| check_every_cell(None));
@@ -218,7 +218,7 @@ fn accepted_work_waits_for_a_stored_channel_that_cannot_be_applied() {
     let cells =
         [Way::Topic, Way::Broadcast, Way::Workflow, Way::Event].map(|way| Cell { way, rule: Rule::OtherWorkspace });
     let redis = RedisServer::start_default();
-    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store_config = redis.store_config();
     let routes: String = cells.iter().filter_map(|cell| cell.event_route()).collect();
     let config = source_config(&redis.url(), "") + CONFIG + &routes;
     let with_provider = format!("{config}[providers.pretend]\nkind = 'outbox'\n");

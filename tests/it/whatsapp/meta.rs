@@ -49,7 +49,7 @@ impl App {
 fn with_each_store(test: impl Fn(&App)) {
     test(&App::start("meta", None, ""));
     let redis = RedisServer::start_default();
-    test(&App::start("meta", Some(&format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url())), ""));
+    test(&App::start("meta", Some(&redis.store_config()), ""));
 }
 
 #[test]

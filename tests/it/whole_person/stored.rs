@@ -69,7 +69,7 @@ fn everything_outlasts_a_key_rotation_and_a_store_copy() {
     fs::write(dir.join("keys"), &new_key).unwrap();
 
     let redis = RedisServer::start_default();
-    let store = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store = redis.store_config();
     let config = config.replace("{dir}", dir.to_str().unwrap());
     fs::write(dir.join("new.toml"), format!("{store}{config}")).unwrap();
     let args = ["store", "copy", "--from", "belfry.toml", "--to", "new.toml"];

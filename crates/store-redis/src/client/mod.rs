@@ -426,10 +426,10 @@ impl RedisClient {
         self.servers.primary_count()
     }
 
-    /// Describes each server that has no append-only file. Empty unless the durability is `ack`.
-    pub async fn persistence_warnings(&self) -> Vec<String> {
+    /// Describes each primary that is known to have no append-only file.
+    pub async fn persistence_risks(&self) -> Vec<String> {
         self.ensure_topology_watch();
-        persistence::persistence_warnings(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
+        persistence::persistence_risks(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
     }
 
     /// Describes how the primaries' replication falls short of what a failure needs.

@@ -15,11 +15,8 @@ const UNBOUNDED_SPLIT_ADVICE: &str = "goes on acknowledging writes if it is cut 
     heals. Give it two replicas, and then either use replicas:1 or set `min-replicas-to-write 1` and \
     `min-replicas-max-lag 2` on every server";
 
-/// Describes each server that is known to have no append-only file.
-pub(super) async fn persistence_warnings(servers: &ServerMap, deadline: Instant) -> Vec<String> {
-    if servers.settings.durability != Durability::Ack {
-        return Vec::new();
-    }
+/// Describes each primary that is known to have no append-only file.
+pub(super) async fn persistence_risks(servers: &ServerMap, deadline: Instant) -> Vec<String> {
     let Ok(primaries) = servers.primaries(deadline).await else { return Vec::new() };
     let checks = primaries.nodes.iter().map(async |node| {
         // Managed servers often forbid `CONFIG`, and an ACL may forbid `INFO`.
@@ -29,10 +26,10 @@ pub(super) async fn persistence_warnings(servers: &ServerMap, deadline: Instant)
         };
         let risk = match node.config_get("save", deadline).await.as_deref() {
             Some("") => "has no persistence, so a restart loses all data that is not on a replica",
-            _ => "has no append-only file, so a crash loses the messages accepted since its last snapshot",
+            _ => "has no append-only file, so a crash loses the messages and opt-outs accepted since its last snapshot",
         };
         let address = &node.server.address;
-        lacks_file.then(|| format!("Redis at {address} {risk}. Set `appendonly yes`; see docs/redis.md#persistence"))
+        lacks_file.then(|| format!("Redis at {address} {risk}"))
     });
     join_all(checks).await.into_iter().flatten().collect()
 }

@@ -41,6 +41,8 @@ pub struct RedisConfig {
     pub prefix: String,
     /// The operator's confirmation that losing keys to eviction is acceptable.
     pub allow_eviction: bool,
+    /// The operator's confirmation that losing the writes since the last snapshot is acceptable.
+    pub allow_snapshots: bool,
 }
 
 /// Two configurations are equal if no setting that needs a restart differs. Passwords are compared by value.

@@ -193,6 +193,11 @@ impl RedisServer {
         format!("redis://{}", self.address())
     }
 
+    /// Returns the top-level keys of a node's configuration that make this server its store.
+    pub fn store_config(&self) -> String {
+        format!("store.kind = 'redis'\nstore.redis.url = '{}'\nstore.redis.allow_snapshots = true\n", self.url())
+    }
+
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }

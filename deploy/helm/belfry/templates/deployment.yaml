@@ -69,7 +69,12 @@ spec:
             - { name: BELFRY__STORE__KIND, value: redis }
             - name: BELFRY__STORE__REDIS__URL
               value: {{ required "redis.url is required, such as redis://redis:6379" .Values.redis.url | quote }}
-            - { name: BELFRY__STORE__REDIS__DURABILITY, value: {{ .Values.redis.durability | quote }} }
+            {{- with .Values.redis.durability }}
+            - { name: BELFRY__STORE__REDIS__DURABILITY, value: {{ . | quote }} }
+            {{- end }}
+            {{- if .Values.redis.allowSnapshots }}
+            - { name: BELFRY__STORE__REDIS__ALLOW_SNAPSHOTS, value: "true" }
+            {{- end }}
             {{- with .Values.secret.redisPassword }}
             - { name: BELFRY__STORE__REDIS__PASSWORD_FILE, value: "/run/secrets/belfry/{{ . }}" }
             {{- end }}

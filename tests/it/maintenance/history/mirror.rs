@@ -26,7 +26,7 @@ impl Installation {
     }
 
     pub(super) fn encrypted_config(&self) -> String {
-        fs::write(self.server.dir.path().join("keys"), "key".repeat(16)).unwrap();
+        fs::write(self.server.dir.path().join("keys"), crate::server::HISTORY_KEY).unwrap();
         format!("{}[encryption]\nkeys_file = '{{dir}}/keys'\n", self.history_config())
     }
 

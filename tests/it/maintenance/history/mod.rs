@@ -39,7 +39,7 @@ impl Installation {
 
     fn start_configured(postgres: PostgresServer, store_settings: &str) -> Self {
         let redis = RedisServer::start_default();
-        let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n{store_settings}", redis.url());
+        let store_config = redis.store_config() + store_settings;
         Self { server: LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, ""), redis, postgres }
     }
 

@@ -42,7 +42,7 @@ fn incidents_after_check(server: &LiveServer) -> Vec<String> {
 #[test]
 fn two_percent_of_bad_addresses_raise_no_alert_even_if_one_node_sees_only_those() {
     let redis = RedisServer::start_default();
-    let store = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+    let store = redis.store_config();
     let start = || LiveServer::start_with_store(Runtime::new().unwrap(), &store, "");
     let mut first_node = start();
     send_many(&first_node, 245, "", "accepted");
