@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -264,18 +263,7 @@ impl LiveConfig {
         }
     }
 
-    fn was_unreachable_link_made(&self) -> Arc<AtomicBool> {
-        self.policy_manager.effective.borrow().links.was_unreachable_link_made.clone()
-    }
-
-    /// Returns the warning that `http.public_url` is not set, once an email has needed it.
-    pub fn link_warning(&self) -> Option<ConfigWarning> {
-        let is_needed = self.was_unreachable_link_made().load(Ordering::Relaxed);
-        self.current().config.missing_public_url_warning().filter(|_| is_needed)
-    }
-
-    /// Returns the warnings about a failing proxy, an expiring SMTP certificate and unreachable links, which come and go
-    /// without a reload.
+    /// Returns the warnings about a failing proxy and an expiring SMTP certificate, which come and go without a reload.
     fn connection_warnings(&self) -> Vec<ConfigWarning> {
         let network = Network::installed();
         let proxy_problem = [&network.https_proxy, &network.http_proxy].into_iter().flatten().find_map(Proxy::problem);
@@ -285,7 +273,7 @@ impl LiveConfig {
             is_serious: true,
         });
         let certificate_warning = self.current().config.integrations.smtp.certificate_warning(self.clock.now());
-        proxy_warning.into_iter().chain(certificate_warning).chain(self.link_warning()).collect()
+        proxy_warning.into_iter().chain(certificate_warning).collect()
     }
 
     async fn watch_settings(&self, context: &WorkerContext) {
@@ -307,8 +295,7 @@ impl LiveConfig {
 
     /// Closes the circuits of the providers for which `is_reconfigured` holds, and of those that were removed. The
     /// others keep theirs, because adding a backup does not repair the provider that is down.
-    pub(super) fn activate(&self, loaded: LoadedConfig, mut policy: Policy, is_reconfigured: impl Fn(&str) -> bool) {
-        policy.links.was_unreachable_link_made = self.was_unreachable_link_made();
+    pub(super) fn activate(&self, loaded: LoadedConfig, policy: Policy, is_reconfigured: impl Fn(&str) -> bool) {
         let mut reset_providers = Vec::from_iter(self.policy_manager.effective.borrow().providers.keys().cloned());
         reset_providers.retain(|name| is_reconfigured(name) || !policy.providers.contains_key(name));
         self.recorder.set_label_names(label_names(&loaded.config));

@@ -359,7 +359,6 @@ impl Config {
         LinkPolicy {
             base_url: self.public_url(bound_address),
             is_unreachable: self.are_links_unreachable(),
-            was_unreachable_link_made: Default::default(),
             sender: self.links.sender.clone(),
             keys: self.links.sealing_keys(),
             pages: self.class_pages(),

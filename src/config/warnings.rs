@@ -160,8 +160,7 @@ impl Config {
         })
     }
 
-    #[must_use]
-    pub fn missing_public_url_warning(&self) -> Option<ConfigWarning> {
+    fn missing_public_url_warning(&self) -> Option<ConfigWarning> {
         self.public_url_warning().filter(|_| self.http.public_url.is_none())
     }
 
@@ -180,8 +179,8 @@ impl Config {
                  which mailbox providers require (RFC 8058)"
             ),
             None => format!(
-                "is not set: emails of {classes} have an unsubscribe link to the listen address, which recipients cannot \
-                 reach, and no one-click unsubscribe header; set it to this server's public https URL"
+                "is not set, so emails of {classes} are refused, because they need an unsubscribe link; set it to this \
+                 server's public https URL"
             ),
         };
         Some(ConfigWarning { key: "http.public_url".to_owned(), message, is_serious: true })

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use belfry_core::crypto::links::{EMAIL_LINK_TTL, LinkPayload, LinkedAddress, SealingKey, open_link};
 use belfry_core::crypto::secret::Secret;
@@ -87,9 +86,6 @@ impl LinkSealer {
         let email_slots = slots.iter().filter(|slot| slot.channel == ChannelKind::Email);
         let tokens: BTreeMap<String, String> =
             email_slots.map(|slot| (slot.name.clone(), create_token(slot))).collect();
-        if unsubscribe && policy.links.is_unreachable && !tokens.is_empty() {
-            policy.links.was_unreachable_link_made.store(true, Ordering::Relaxed);
-        }
         (!tokens.is_empty()).then(|| RecipientLinks { base: policy.links.base_url.clone(), unsubscribe, tokens })
     }
 

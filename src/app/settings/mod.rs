@@ -40,7 +40,7 @@ impl SettingsHost for LiveConfig {
 
     fn warnings(&self) -> Vec<SettingWarning> {
         let config = &self.current().config;
-        let reported = Vec::from_iter(config.startup_warnings().into_iter().chain(self.link_warning()));
+        let reported = config.startup_warnings();
         let own = config.warnings().into_iter().map(|warning| (!reported.contains(&warning), warning));
         let others = cap_warnings(config, &self.template_catalog.borrow()).into_iter().chain(self.delivery_warnings());
         let to_view = |(latent, ConfigWarning { key, message, is_serious })| SettingWarning {

@@ -58,7 +58,7 @@ fn slow_a_broadcast_pauses_after_its_canary_and_its_export_references_the_rows()
 
 /// The provider's first call would come after a day, so nothing connects to it.
 const SLOW_PROVIDER: &str = r#"
-channels.email.providers = ["main"]
+http.public_url = "http://localhost:8090"
 classes.marketing.expiry = "10m"
 [providers.main]
 kind = "smtp"

@@ -101,7 +101,7 @@ fn unsubscribe_links_without_a_public_url_are_a_finding() {
         let json: Value = serde_json::from_str(&json.stdout).unwrap();
         (run_doctor(dir.path(), &["--config", "belfry.toml"], &[]).1, text_output.stdout, json["notes"].clone())
     };
-    let message = "http.public_url is not set: emails of digest, marketing have an unsubscribe link to";
+    let message = "http.public_url is not set, so emails of digest, marketing are refused";
     let (checks, text_output, notes) = run_diagnostics("");
     assert_check(&checks, "http.public_url", "finding", message);
     assert!(text_output.contains(&format!("\nnote: {message}")), "{text_output}");

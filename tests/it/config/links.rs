@@ -75,10 +75,7 @@ fn unusable_public_url_warns_only_when_email_is_really_sent() {
     };
     let [(key, message, true)] = &warnings(smtp_config)[..] else { panic!("{:?}", warnings(smtp_config)) };
     assert_eq!(key, "http.public_url");
-    assert!(
-        message.starts_with("is not set: emails of digest, marketing have an unsubscribe link to the listen address,"),
-        "{message}"
-    );
+    assert!(message.starts_with("is not set, so emails of digest, marketing are refused"), "{message}");
     let plain_http = format!("[http]\npublic_url = \"http://notify.example.com\"\n{smtp_config}");
     assert!(
         warnings(&plain_http)[0].1.starts_with("is not https: emails of digest, marketing have"),

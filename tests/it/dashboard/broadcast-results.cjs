@@ -1,4 +1,4 @@
-// The review and the results of a broadcast that goes through a rate-limited relay, on a server without a public URL.
+// The review and the results of a broadcast that goes through a rate-limited relay, on a server whose public URL is local.
 const assert = require("node:assert/strict");
 const { checkScreen } = require("./page-checks.cjs");
 const { createSmtpServer } = require("./smtp-server.cjs");
@@ -15,6 +15,7 @@ const settings = async (listening) => `channels.email.providers = ["relay"]
   providers.relay.url = "smtp://127.0.0.1:${await listening(createSmtpServer(mailServer))}"
   providers.relay.rate_limit = { rate = 1, per = "1s" }
   channels.sms.providers = ["outbox"]
+  http.public_url = "http://localhost:8090"
   classes.marketing.expiry = "30s"`;
 
 async function reviews(stage) {

@@ -92,8 +92,9 @@ fn email_request(class: &str, to: &str) -> Value {
 }
 
 fn base_config(relay_url: &str, extra_config: &str) -> String {
+    let http = if extra_config.contains("[http]") { "" } else { "[http]\npublic_url = 'https://notify.example.com'\n" };
     format!(
-        "[classes.receipt.retry]\nbase = '50ms'\ncap = '100ms'\n[channels.email]\nproviders = ['main']\n\
+        "{http}[classes.receipt.retry]\nbase = '50ms'\ncap = '100ms'\n[channels.email]\nproviders = ['main']\n\
          [providers.main]\nkind = 'smtp'\nurl = '{relay_url}'\nfrom = 'Shop <shop@example.com>'\n{extra_config}"
     )
 }

@@ -32,7 +32,7 @@ fn every_provider_reports_opens_and_clicks_but_not_those_that_unsubscribe() {
 
 #[test]
 fn a_providers_events_are_recorded_once_from_the_start_except_for_security_mail() {
-    let fixture = ReceiptFixture::new(SIGNED_RECEIPTS_CONFIG, SIGNING_KEY);
+    let fixture = ReceiptFixture::new(&format!("{SIGNED_RECEIPTS_CONFIG}\n[http]\n"), SIGNING_KEY);
     let session = Session::sign_in(&fixture.server);
     assert_eq!(session.get("choices")["unmeasured"], json!(["opened", "clicked"]), "there is no public_url");
     for class in ["receipt", "code", "security"] {
@@ -110,7 +110,7 @@ fn a_copy_is_identical_after_the_key_the_url_and_the_setting_have_changed() {
 
 #[test]
 fn without_a_public_url_real_email_keeps_its_links() {
-    let config = format!("{SIGNED_RECEIPTS_CONFIG}[classes.transactional]\ntrack = ['clicks']");
+    let config = format!("{SIGNED_RECEIPTS_CONFIG}[http]\n[classes.transactional]\ntrack = ['clicks']");
     let fixture = ReceiptFixture::new(&config, SIGNING_KEY);
     assert!(fixture.submit_until_accepted(&email("transactional")).1.text().contains("shop.example"));
     let category = json!({"class": "marketing", "track": ["opens"]});

@@ -244,22 +244,32 @@ fn settings_that_are_not_editable_stay_in_effect() {
 }
 
 #[test]
-fn a_missing_public_url_is_reported_once_an_email_needs_a_link() {
+fn an_email_with_a_link_is_refused_until_there_is_a_public_url() {
     let server = start("");
     let stub = start_mail_server(&server, PASSWORD);
     server.put(MAIN, &smtp_provider(&stub, PASSWORD));
-    let is_latent = || {
-        let warnings = server.get("/v1/settings")["warnings"].take();
-        let warning = warnings.as_array().unwrap().iter().find(|warning| warning["key"] == "http.public_url");
-        warning.map(|warning| warning["latent"] == true)
-    };
     let mut request = email("ann@example.com");
-    server.send("receipt", &request);
-    assert_eq!(is_latent(), Some(true));
+    assert_eq!(outcome(&server, &server.send("plain", &request)), "accepted by main");
     request["class"] = json!("marketing");
-    server.send("offer", &request);
-    server.put("/v1/settings/classes/transactional", &json!({"caps": []}));
-    assert_eq!(is_latent(), Some(false));
+    let test_key = server.post("/v1/keys", "test", &json!({"environment": "test"}))["key"].take();
+    let call = (Some("offer"), Some(&request));
+    assert_eq!(server.call_with_api_key(test_key.as_str().unwrap(), "POST", "/v1/notifications", call).0, 202);
+
+    let step = json!({"name": "mail", "send": {"template": "welcome", "channels": ["email"]}});
+    server.put("/v1/workflows/offer", &json!({"class": "marketing", "steps": [step]}));
+    let shared = json!({"class": "marketing", "template": "welcome"});
+    for (path, body) in [
+        ("notifications", request.clone()),
+        ("workflows/offer/trigger", json!({"to": {"recipients": ["ann"]}})),
+        ("topics/news/notifications", shared.clone()),
+        ("broadcasts", json!({"name": "sale", "notification": shared})),
+    ] {
+        let (status, problem) = server.call_with_retries("POST", &format!("/v1/{path}"), Some("offer"), Some(&body));
+        assert!(
+            status == 422 && problem.to_string().contains("belfry settings set http.public_url"),
+            "{path}: {problem}"
+        );
+    }
     server.put("/v1/settings/http/public_url", &json!({"value": "https://notify.example.com"}));
-    assert_eq!(is_latent(), None);
+    assert_eq!(outcome(&server, &server.send("offer", &request)), "accepted by main");
 }

@@ -28,6 +28,15 @@ pub(super) fn check_content(
     let (policy, caller) = (context.policy, context.request_context.caller);
     let brand = inputs.brand.as_ref().map(|brand| brand.id.as_str());
     let routes = policy.route_providers(slot.channel, RouteSubject { class, tenant: &caller.tenant, brand });
+    if policy.links.is_unreachable
+        && has_own_link(inputs, slot, message)
+        && policy.may_send(slot.channel, &caller.environment, &slot.address.0)
+        && routes.iter().any(|route| !policy.is_outbox(&route.provider))
+    {
+        let detail = "needs a link that recipients can open, but http.public_url is not set; run `belfry settings set \
+                      http.public_url https://notify.example.com` with this server's URL";
+        return Err(FieldProblem::new("", detail));
+    }
     let capable = if policy.differ_in_capability(slot.channel, routes) {
         policy.capable_routes(routes, message, &slot.address)
     } else {
@@ -49,6 +58,14 @@ pub(super) fn check_content(
     detail
         .filter(|_| slot.channel.uses_phone() || policy.may_send(slot.channel, &caller.environment, &slot.address.0))
         .map_or(Ok(capable), refuse)
+}
+
+/// Whether the message is an email with a link to its recipient's unsubscribe or preferences page.
+fn has_own_link(inputs: &RenderInputs, slot: &AddressSlot, message: &RenderedContent) -> bool {
+    let RenderedContent::Email(email) = message else { return false };
+    let Some(token) = inputs.links.as_ref().and_then(|links| links.tokens.get(&slot.name)) else { return false };
+    let headers = email.headers.iter().map(|(_, value)| value);
+    headers.chain([&email.text]).chain(&email.html).any(|text| text.contains(token))
 }
 
 /// Returns an error message if the message is for Slack, which would refuse or truncate its text.

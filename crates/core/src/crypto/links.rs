@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -230,8 +229,6 @@ pub struct LinkPolicy {
     pub base_url: String,
     /// Whether real email is sent although `base_url` is only the listen address. Tracking would break its links.
     pub is_unreachable: bool,
-    /// Whether this node has made an unsubscribe link while `is_unreachable`. It is kept across reloads.
-    pub was_unreachable_link_made: Arc<AtomicBool>,
     /// The sender name shown on the pages.
     pub sender: Option<String>,
     /// The first key encrypts new links; all keys are tried for decryption. The installation's own key is tried too,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use belfry_accept::channels::is_missing_provider;
 use belfry_accept::refusal::Refusal;
-use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
+use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};
 use belfry_core::ports::deliveries::PlannedNotification;
@@ -271,12 +271,10 @@ impl BroadcastService {
 }
 
 fn has_unreachable_link(policy: &Policy, delivery: &Delivery) -> bool {
-    let provider = &delivery.lane.provider;
     delivery.channel == ChannelKind::Email
-        && provider != OUTBOX_PROVIDER
-        && !policy.outbox_names.contains(provider)
+        && !policy.is_outbox(&delivery.lane.provider)
         && policy.offers_unsubscribe(&delivery.class)
-        && (policy.links.is_unreachable || is_local_url(&policy.links.base_url))
+        && is_local_url(&policy.links.base_url)
 }
 
 /// Whether a URL works only on the server itself.
