@@ -33,6 +33,10 @@ pub trait ContentCheck: Send + Sync + 'static {
     /// Whether the pinned template uses an unsubscribe or preferences link.
     fn template_uses_links(&self, template: &TemplateRef) -> bool;
 
+    fn is_built_in(&self, _template: &TemplateRef) -> bool {
+        false
+    }
+
     fn people_used(&self, _template: &TemplateRef) -> PeopleUsed {
         PeopleUsed::default()
     }
@@ -101,6 +105,10 @@ impl ContentCheck for TemplateCatalog {
 
     fn template_uses_links(&self, template: &TemplateRef) -> bool {
         Self::uses_recipient_links(self, &template.version)
+    }
+
+    fn is_built_in(&self, template: &TemplateRef) -> bool {
+        self.is_built_in_version(&template.version)
     }
 
     fn people_used(&self, template: &TemplateRef) -> PeopleUsed {

@@ -21,6 +21,7 @@ use belfry_templates::inputs::{RecipientLinks, RenderInputs};
 use belfry_templates::tracking::{Tracking, add_tracking};
 
 use super::address_slot::AddressSlot;
+use super::content_check::ContentCheck;
 
 /// Encrypts and decrypts link tokens.
 pub struct LinkSealer {
@@ -40,8 +41,7 @@ pub struct LinkContext<'a> {
     pub category: Option<&'a str>,
     pub inputs: &'a RenderInputs,
     pub slots: &'a [AddressSlot],
-    /// Whether the template uses an unsubscribe or preferences link.
-    pub template_uses_links: bool,
+    pub content_check: &'a dyn ContentCheck,
     pub now: UnixMs,
 }
 
@@ -54,9 +54,9 @@ impl LinkSealer {
 
     /// Creates a token for each copy of an email whose class allows unsubscribing or whose template uses a link.
     pub fn create_links(&self, policy: &Policy, context: LinkContext<'_>) -> Option<RecipientLinks> {
-        let LinkContext { id, caller, class, category, inputs, slots, template_uses_links, now } = context;
+        let LinkContext { id, caller, class, category, inputs, slots, content_check, now } = context;
         let unsubscribe = policy.offers_unsubscribe(&class.name);
-        if !unsubscribe && !template_uses_links {
+        if !unsubscribe && !content_check.inputs_use_links(inputs) {
             return None;
         }
         let create_token = |slot: &AddressSlot| {
@@ -86,7 +86,14 @@ impl LinkSealer {
         let email_slots = slots.iter().filter(|slot| slot.channel == ChannelKind::Email);
         let tokens: BTreeMap<String, String> =
             email_slots.map(|slot| (slot.name.clone(), create_token(slot))).collect();
-        (!tokens.is_empty()).then(|| RecipientLinks { base: policy.links.base_url.clone(), unsubscribe, tokens })
+        let footer =
+            unsubscribe && inputs.source.template_ref().is_none_or(|template| content_check.is_built_in(template));
+        (!tokens.is_empty()).then(|| RecipientLinks {
+            base: policy.links.base_url.clone(),
+            unsubscribe,
+            footer,
+            tokens,
+        })
     }
 
     /// Returns a token like `token` whose links unsubscribe another address, or `None` if no key opens it.

@@ -18,7 +18,6 @@ use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::{Collapse, SkippedChannels};
 use belfry_domain::{ChannelKind, Class, NotificationId, UnixMs};
-use belfry_request::caller::DASHBOARD_USER_PREFIX;
 use belfry_request::json::Node;
 use belfry_request::recipient::ParsedRecipient;
 use belfry_request::warnings::Warnings;
@@ -132,7 +131,6 @@ impl<'a> ValidationContext<'a> {
     }
 
     fn add_links(&self, class: &Class, category: Option<&str>, inputs: &mut RenderInputs, slots: &[AddressSlot]) {
-        let uses_links = self.content_check.inputs_use_links(inputs);
         let link_context = LinkContext {
             id: self.id,
             caller: self.request_context.caller,
@@ -140,14 +138,10 @@ impl<'a> ValidationContext<'a> {
             category,
             inputs,
             slots,
-            template_uses_links: uses_links,
+            content_check: self.content_check,
             now: self.now,
         };
         inputs.links = self.link_sealer.create_links(self.policy, link_context);
-        // Text that is typed into the dashboard has no variables, so its author cannot add the link.
-        if slots.len() == 1 && self.request_context.caller.key_id.starts_with(DASHBOARD_USER_PREFIX) {
-            inputs.append_unsubscribe_footer();
-        }
     }
 }
 

@@ -365,6 +365,10 @@ impl ContentCheck for Templates {
         self.catalog().uses_recipient_links(&template.version)
     }
 
+    fn is_built_in(&self, template: &TemplateRef) -> bool {
+        self.catalog().is_built_in_version(&template.version)
+    }
+
     fn people_used(&self, template: &TemplateRef) -> PeopleUsed {
         self.catalog().people_used(&template.version)
     }

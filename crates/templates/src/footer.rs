@@ -1,8 +1,6 @@
 //! The unsubscribe link at the end of an email whose author cannot place it.
 
-use belfry_domain::delivery::PRIMARY_SLOT;
-
-use crate::inputs::{ContentSource, RenderInputs};
+use belfry_core::message::EmailMessage;
 
 /// The footer's link text in the languages of the unsubscribe page. The first is the default.
 const UNSUBSCRIBE_LABELS: [(&str, &str); 6] = [
@@ -20,19 +18,18 @@ pub fn unsubscribe_label(locale: &str) -> &'static str {
     translation.unwrap_or(UNSUBSCRIBE_LABELS[0]).1
 }
 
-impl RenderInputs {
-    /// Appends the recipient's unsubscribe link, if there is one, to inline content. Every delivery shares that content,
-    /// so call this only if the email is the only one.
-    pub fn append_unsubscribe_footer(&mut self) {
-        let ContentSource::Inline(inline) = &mut self.source else { return };
-        let Some(url) = self.links.as_ref().and_then(|links| links.unsubscribe_url(PRIMARY_SLOT)) else { return };
-        let label = unsubscribe_label(self.locale.as_deref().unwrap_or_default());
-        if let Some(text) = &mut inline.text {
-            *text = format!("{}\n\n{label}: {url}\n", text.trim_end());
-        }
-        if let Some(html) = &mut inline.html {
-            let end = html.to_ascii_lowercase().rfind("</body").unwrap_or(html.len());
-            html.insert_str(end, &format!(r#"<p style="font-size:13px;"><a href="{url}">{label}</a></p>"#));
-        }
+/// Appends the link to each body that has neither it nor the link to the preferences page, which begins with it.
+pub fn append_unsubscribe_link(email: &mut EmailMessage, url: &str, locale: &str) {
+    let label = unsubscribe_label(locale);
+    let token = url.rsplit('/').next().unwrap_or(url);
+    if !email.text.contains(token) {
+        email.text = format!("{}\n\n{label}: {url}\n", email.text.trim_end());
+    }
+    if let Some(html) = email.html.as_mut().filter(|html| !html.contains(token)) {
+        let end = html.to_ascii_lowercase().rfind("</body").unwrap_or(html.len());
+        html.insert_str(
+            end,
+            &format!(r#"<p style="font-size:13px;text-align:center;"><a href="{url}">{label}</a></p>"#),
+        );
     }
 }

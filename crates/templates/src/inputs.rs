@@ -148,6 +148,9 @@ pub struct RecipientLinks {
     pub base: String,
     /// Whether recipients can unsubscribe from this email.
     pub unsubscribe: bool,
+    /// Whether Belfry adds the unsubscribe link to the end of the email, because its author cannot place it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub footer: bool,
     /// The encrypted link token for each address slot.
     pub tokens: BTreeMap<String, String>,
 }

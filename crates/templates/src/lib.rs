@@ -235,10 +235,18 @@ impl TemplateCatalog {
         self.find_version(version).map(|template| template.compiled().people_used).unwrap_or_default()
     }
 
-    /// Whether the template has an email body without an unsubscribe link.
+    /// Whether a version is that of a built-in template.
+    #[must_use]
+    pub fn is_built_in_version(&self, version: &str) -> bool {
+        self.find_version(version).is_some_and(|template| template.origin == TemplateOrigin::BuiltIn)
+    }
+
+    /// Whether the template has an email body without an unsubscribe link. A built-in one gets it as a footer.
     #[must_use]
     pub fn lacks_unsubscribe(&self, name: &str) -> bool {
-        self.by_name.get(name).is_some_and(|template| !template.bodies_without_unsubscribe().is_empty())
+        self.by_name.get(name).is_some_and(|template| {
+            template.origin != TemplateOrigin::BuiltIn && !template.bodies_without_unsubscribe().is_empty()
+        })
     }
 
     /// Returns the names of the workflow steps whose results the template reads.

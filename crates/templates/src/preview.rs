@@ -353,6 +353,7 @@ fn sample_inputs(catalog: &TemplateCatalog, template: &TemplateRef, data: Box<Ra
         links: Some(RecipientLinks {
             base: "https://notify.example.com".to_owned(),
             unsubscribe: catalog.uses_recipient_links(&template.version),
+            footer: false,
             tokens: [("to".to_owned(), "sample".to_owned())].into(),
         }),
     }

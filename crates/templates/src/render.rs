@@ -31,7 +31,7 @@ use crate::stored_attachments::InputAttachment;
 use crate::template::{Template, filename_template_name, header_template_name};
 use crate::text_filters::TextLength;
 use crate::value::{NumberMode, from_json};
-use crate::{attachments, brand, exponents, language, people, slack, text, whatsapp};
+use crate::{attachments, brand, exponents, footer, language, people, slack, text, whatsapp};
 
 /// Template variable reserved for values that Belfry supplies, such as `belfry.locale`.
 const BUILTIN_VARIABLE: &str = "belfry";
@@ -89,7 +89,7 @@ pub fn render_content(
     }
 }
 
-/// Adds the request's envelope, the brand's senders and the unsubscribe headers to rendered content.
+/// Adds the request's envelope, the brand's senders and the unsubscribe link to rendered content.
 ///
 /// # Errors
 /// If the envelope does not fit the content.
@@ -105,7 +105,7 @@ pub fn complete(
         *actors = inputs.people.as_ref().and_then(|people| people.for_inbox());
         app.clone_from(&inputs.to.app);
     }
-    Ok(with_unsubscribe_headers(brand::with_senders(content, inputs.brand.as_deref()), inputs, slot))
+    Ok(with_unsubscribe_link(brand::with_senders(content, inputs.brand.as_deref()), inputs, slot))
 }
 
 /// Returns the values that a template can read under [`BUILTIN_VARIABLE`].
@@ -176,9 +176,9 @@ fn apply_envelope(
     }
 }
 
-/// Adds the unsubscribe headers (RFC 2369, RFC 8058) to an email that has none. One-click unsubscribe is only offered
-/// for an HTTPS link, as RFC 8058 section 3.1 requires.
-fn with_unsubscribe_headers(mut message: RenderedContent, inputs: &RenderInputs, slot: &str) -> RenderedContent {
+/// Adds the unsubscribe headers (RFC 2369, RFC 8058) and any footer to an email that has no such headers of its own.
+/// One-click unsubscribe is only offered for an HTTPS link, as RFC 8058 section 3.1 requires.
+fn with_unsubscribe_link(mut message: RenderedContent, inputs: &RenderInputs, slot: &str) -> RenderedContent {
     let url = inputs.links.as_ref().and_then(|links| links.unsubscribe_url(slot));
     if let (RenderedContent::Email(email), Some(url)) = (&mut message, url)
         && !email
@@ -187,6 +187,9 @@ fn with_unsubscribe_headers(mut message: RenderedContent, inputs: &RenderInputs,
             .chain(&email.raw_headers)
             .any(|(name, _)| name.to_ascii_lowercase().starts_with("list-unsubscribe"))
     {
+        if inputs.links.as_ref().is_some_and(|links| links.footer) {
+            footer::append_unsubscribe_link(email, &url, inputs.locale.as_deref().unwrap_or_default());
+        }
         let supports_one_click = url.starts_with("https://");
         email.headers.push(("List-Unsubscribe".into(), format!("<{url}>")));
         if supports_one_click {

@@ -2,6 +2,7 @@
 
 mod account_errors;
 mod attachments;
+mod footer;
 mod headers;
 mod message_ids;
 mod render_once;

@@ -121,7 +121,7 @@ async fn a_name_that_is_not_understood_holds_back_its_rows_in_a_table_and_in_jso
 }
 
 #[tokio::test]
-async fn an_email_typed_into_the_dashboard_ends_with_the_unsubscribe_link() {
+async fn an_email_with_inline_content_ends_with_the_unsubscribe_link() {
     let tracker = Tracker::new().await;
     let operator = tracker.app.sign_in(Role::Operator).await;
     let mut request = broadcast_request();
@@ -129,11 +129,11 @@ async fn an_email_typed_into_the_dashboard_ends_with_the_unsubscribe_link() {
     let created =
         operator.request(Method::POST, "/v1/broadcasts").idempotency_key("a").json(&request).send().await.json();
     let from_dashboard = format!("/v1/broadcasts/{}", created["id"].as_str().unwrap());
-    for (path, has_link) in [(from_dashboard, true), (create_broadcast(&tracker.app, "b", &request).await, false)] {
+    for path in [from_dashboard, create_broadcast(&tracker.app, "b", &request).await] {
         upload(&tracker.app, &path, CSV, "email,locale\nann@example.com,de\n").await;
         let sample = operator.post(&(path.replace("/v1", "/admin/api") + "/sample"), json!({})).await.to_string();
         for part in ["Abbestellen: https://notify.example.com/u/", "Abbestellen</a></p></BODY>"] {
-            assert_eq!(sample.contains(part), has_link, "{sample}");
+            assert!(sample.contains(part), "{sample}");
         }
     }
 }
@@ -143,9 +143,14 @@ async fn a_broadcast_and_a_workflow_warn_of_a_template_without_the_unsubscribe_l
     let tracker = Tracker::new().await;
     let shipped = include_str!("../../../../templates/order_shipped/sample.json");
     let weekly = include_str!("../../../../templates/weekly_digest/sample.json");
+    let meta = "description = 'A sale'\nchannels = ['email']\nlocale = 'en'\n";
+    let files = json!({"meta.toml": meta, "sample.json": "{}", "subject.txt": "Sale", "text.txt": "Sale"});
+    let draft = tracker.ok("PUT /v1/templates/sale", json!({"files": files})).await.json();
+    tracker.ok("POST /v1/templates/sale/publish", json!({"version": draft["version"]})).await;
     for (class, template, data, warns) in [
-        ("marketing", "order_shipped", shipped, true),
-        ("receipt", "order_shipped", shipped, false),
+        ("marketing", "sale", "{}", true),
+        ("receipt", "sale", "{}", false),
+        ("marketing", "order_shipped", shipped, false),
         ("marketing", "weekly_digest", weekly, false),
     ] {
         let data: Value = serde_json::from_str(data).unwrap();

@@ -392,7 +392,7 @@ impl DigestService {
             category: category.as_deref(),
             inputs: &inputs,
             slots: &slots,
-            template_uses_links: content_check.inputs_use_links(&inputs),
+            content_check,
             now,
         };
         let links = self.link_sealer.create_links(policy, link_context);

@@ -106,7 +106,12 @@ fn a_digest_separates_its_footer_links() {
         let data = format!(r#"{{"week": "Week 44", "sections": []{settings_json}}}"#);
         let mut inputs = template_inputs(&catalog, "weekly_digest", None, &data);
         let tokens = BTreeMap::from([("to".to_owned(), "token".to_owned())]);
-        inputs.links = Some(RecipientLinks { base: "https://notify.example".to_owned(), unsubscribe: true, tokens });
+        inputs.links = Some(RecipientLinks {
+            base: "https://notify.example".to_owned(),
+            unsubscribe: true,
+            footer: false,
+            tokens,
+        });
         let html = render_email(&catalog, &inputs).html.unwrap();
         assert!(html.contains(&format!("{before_unsubscribe}<a href=\"https://notify.example/u/token\"")), "{html}");
     }
