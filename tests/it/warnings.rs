@@ -182,19 +182,6 @@ fn a_template_that_a_person_needs_warns_in_a_class_that_they_can_turn_off() {
 }
 
 #[test]
-fn quiet_hours_that_outlast_a_message_warn() {
-    let in_minutes = |minutes| jiff::Timestamp::now() + jiff::SignedDuration::from_mins(minutes);
-    let [from, to] = [-60, 60].map(|minutes| in_minutes(minutes).strftime("%H:%M").to_string());
-    let server =
-        start(&format!("[classes.transactional]\nquiet_hours = {{ from = '{from}', to = '{to}', zone = 'UTC' }}"));
-    for (minutes, zone, expected) in [(30, "UTC", "quiet_hours_past_expiry"), (90, "UTC", ""), (30, "Asia/Tokyo", "")] {
-        let body = json!({"class": "transactional", "template": "welcome", "expires_at": in_minutes(minutes),
-            "to": {"email": "ann@example.com", "time_zone": zone}});
-        assert_eq!(server.warning_codes("POST", "/v1/notifications", &body), expected, "{minutes} {zone}");
-    }
-}
-
-#[test]
 fn a_trigger_warns_if_it_would_lose_track_of_its_people() {
     let server = start("");
     let mail = json!({"name": "mail", "send": {"channels": ["email"], "template": "welcome"}});

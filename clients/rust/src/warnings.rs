@@ -13,7 +13,7 @@ const MAX_REPORTED_CODES: usize = 256;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Warning {
-    /// A stable name, such as `sms_too_long`.
+    /// A stable name, such as `content_not_rendered`.
     pub code: String,
     /// What is wrong, and how to fix it.
     pub message: String,

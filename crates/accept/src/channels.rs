@@ -50,15 +50,18 @@ pub struct Addressing<'a> {
     pub recipients: &'a StoredRecipients,
     pub policy: &'a Policy,
     pub environment: &'a str,
+    /// The channels whose providers would refuse this message.
+    pub unsendable: &'a [ChannelKind],
     /// Whether a named channel without a provider is a problem, although another can be used.
     pub needs_named_channels: bool,
 }
 
 impl Addressing<'_> {
     fn lacks_provider(self, channel: ChannelKind) -> bool {
-        self.policy.requires_provider
-            && (self.to.iter_slots(channel))
-                .any(|(_, address)| self.policy.lacks_provider(channel, self.environment, address))
+        self.unsendable.contains(&channel)
+            || self.policy.requires_provider
+                && (self.to.iter_slots(channel))
+                    .any(|(_, address)| self.policy.lacks_provider(channel, self.environment, address))
     }
 
     fn can_send(self, channel: ChannelKind) -> bool {
@@ -77,7 +80,12 @@ impl Addressing<'_> {
 
     fn skipped_for_provider(self, channels: &[ChannelKind]) -> SkippedChannels {
         let unserved = channels.iter().filter(|channel| self.lacks_provider(**channel));
-        unserved.map(|channel| (channel.name().to_owned(), ChannelSkipReason::NoProvider)).collect()
+        unserved.map(|channel| (channel.name().to_owned(), self.unserved_reason(&[*channel]))).collect()
+    }
+
+    fn unserved_reason(self, channels: &[ChannelKind]) -> ChannelSkipReason {
+        let is_unsendable = channels.iter().any(|channel| self.unsendable.contains(channel));
+        if is_unsendable { ChannelSkipReason::Unsupported } else { ChannelSkipReason::NoProvider }
     }
 }
 
@@ -179,7 +187,11 @@ fn select_named_channels(
         let may_skip = request.partial == Some(true) || !lacks_address && !addressing.needs_named_channels;
         if is_unusable && may_skip && can_send_others() {
             let name = if let [channel] = requested_channels { channel.name() } else { ALL_PUSH_CHANNELS };
-            let reason = if lacks_address { ChannelSkipReason::NoAddress } else { ChannelSkipReason::NoProvider };
+            let reason = if lacks_address {
+                ChannelSkipReason::NoAddress
+            } else {
+                addressing.unserved_reason(requested_channels)
+            };
             skipped.insert(name.to_owned(), reason);
         } else if lacks_address && problems.permanent.iter().all(|problem| !problem.pointer.starts_with("/to")) {
             report_missing_address(pointer(), requested_channels, addressing, hint(), problems);

@@ -50,7 +50,8 @@ pub struct AcceptedNotification {
     #[schema(format = DateTime)]
     pub remembered_until: String,
     pub deliveries: Vec<ReceiptDelivery>,
-    /// The channels that were left out, each with its reason: `no_address` (with `partial`) or `no_provider`.
+    /// The channels that were left out, each with its reason: `no_address` (with `partial`), `no_provider` or
+    /// `unsupported`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false, value_type = BTreeMap<String, String>)]
     pub skipped_channels: SkippedChannels,

@@ -46,6 +46,8 @@ pub enum ProblemKind {
     MissingAddress,
     /// A channel has no provider.
     NoProvider,
+    /// The providers of this channel would refuse the message without a call.
+    Unsendable(belfry_domain::ChannelKind),
     UnknownField,
     /// No row of a table names a known column.
     HeaderNotFound,
@@ -64,7 +66,7 @@ impl ProblemKind {
     #[must_use]
     pub const fn code(self) -> Option<&'static str> {
         match self {
-            Self::MissingAddress | Self::UnknownField | Self::Forbidden => None,
+            Self::MissingAddress | Self::Unsendable(_) | Self::UnknownField | Self::Forbidden => None,
             Self::NoProvider => Some("no_provider"),
             Self::HeaderNotFound => Some("header_not_found"),
             Self::InvalidEncoding => Some("invalid_encoding"),

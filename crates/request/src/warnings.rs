@@ -29,7 +29,6 @@ macro_rules! warning_codes {
 
 warning_codes! {
     RequiredSuppressed = "required_suppressed",
-    SmsTooLong = "sms_too_long",
     ReplyToNeedsSmtputf8 = "reply_to_needs_smtputf8",
     RateLimitTooLow = "rate_limit_too_low",
     ContentNotRendered = "content_not_rendered",
@@ -54,7 +53,6 @@ warning_codes! {
     ReplaceForgetsExits = "replace_forgets_exits",
     AddressChanged = "address_changed",
     OptionalClass = "optional_class",
-    QuietHoursPastExpiry = "quiet_hours_past_expiry",
 }
 
 /// Displayed as one member of a Structured Field List (RFC 8941): `code; message="…"`.
@@ -108,8 +106,8 @@ mod tests {
 
     #[test]
     fn a_warning_is_escaped_ascii_of_bounded_length() {
-        let header = |message: &str| Warning { code: WarningCode::SmsTooLong, message: message.into() }.to_string();
-        assert_eq!(header("a \"b\", \\ é\r\n"), r#"sms_too_long; message="a \"b\", \\ ???""#);
-        assert_eq!(header(&"\"".repeat(1_000)), format!("sms_too_long; message=\"{}\"", "\\\"".repeat(400)));
+        let header = |message: &str| Warning { code: WarningCode::WriteIgnored, message: message.into() }.to_string();
+        assert_eq!(header("a \"b\", \\ é\r\n"), r#"write_ignored; message="a \"b\", \\ ???""#);
+        assert_eq!(header(&"\"".repeat(1_000)), format!("write_ignored; message=\"{}\"", "\\\"".repeat(400)));
     }
 }

@@ -102,3 +102,21 @@ fn a_waiting_message_follows_its_recipient_to_another_time_zone() {
     fixture.clock.advance(HOUR);
     assert_eq!(fixture.app.wait_until_terminal(&id)["state"], "accepted");
 }
+
+#[test]
+fn a_message_that_would_expire_in_quiet_hours_is_refused() {
+    let in_minutes = |minutes| jiff::Timestamp::now() + jiff::SignedDuration::from_mins(minutes);
+    let [from, to] = [-60, 60].map(|minutes| in_minutes(minutes).strftime("%H:%M").to_string());
+    let server = crate::server::LiveServer::start(
+        tokio::runtime::Runtime::new().unwrap(),
+        &format!("[classes.transactional]\nquiet_hours = {{ from = '{from}', to = '{to}', zone = 'UTC' }}"),
+        &[],
+    );
+    for (minutes, zone, expected) in [(30, "UTC", 422), (90, "UTC", 202), (30, "Asia/Tokyo", 202)] {
+        let body = json!({"class": "transactional", "template": "welcome", "expires_at": in_minutes(minutes),
+            "to": {"email": "ann@example.com", "time_zone": zone}});
+        let (status, response) =
+            server.call("POST", "/v1/notifications", Some(&format!("{minutes}{zone}")), Some(&body));
+        assert_eq!((status, response.to_string().contains("quiet hours")), (expected, expected == 422), "{response}");
+    }
+}

@@ -92,7 +92,9 @@ fn a_message_uses_only_the_providers_that_allow_its_country() {
         expect_call(&stub, second, 200);
         expect_final_state(&server, &id, "accepted");
     }
-    expect_final_state(&server, &server.send("nowhere", &sms_request("receipt", "+18762101234", "Hello")), "failed");
+    let nowhere = sms_request("receipt", "+18762101234", "Hello");
+    let (status, problem) = server.call_with_retries("POST", "/v1/notifications", Some("nowhere"), Some(&nowhere));
+    assert!(status == 422 && problem["errors"][0]["pointer"] == "/to/phone", "{problem}");
 }
 
 #[test]

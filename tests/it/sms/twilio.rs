@@ -314,12 +314,24 @@ fn segment_and_country_limits_are_checked_before_calling_twilio() {
     let id = app.server.send("fits", &sms_request("receipt", "+14155552671", &text));
     assert_eq!(app.accept_next("SM1")["From"], "12345");
     assert_eq!(expect_final_state(&app.server, &id, "accepted")["timeline"][1]["text"], "201, 1 segment");
+    // Only a workflow's step is accepted although its SMS will fail.
+    let files = json!({"meta.toml": "description = 'A note'\nchannels = ['sms']\nlocale = 'en'\n",
+        "sms.txt": "{{ belfry.recipient.attributes.text|default('Hi') }}", "sample.json": "{}"});
+    let (_, saved) = app.server.call_with_retries("PUT", "/v1/templates/note", None, Some(&json!({"files": files})));
+    app.server.post("/v1/templates/note/publish", "publish", &json!({"version": saved["version"]}));
+    let step = json!({"name": "text", "send": {"template": "note", "channels": ["sms"]}});
+    app.server.put("/v1/workflows/note", &json!({"class": "receipt", "steps": [step]}));
     for (to, text, expected) in [
         (ANN_PHONE, format!("{text}å").as_str(), "2 segments exceeds `max_segments` (1)"),
         ("+18762101234", "Hello", "JM is not listed in `countries`"),
         ("+9991234567", "Hello", "the number does not belong to any country"),
     ] {
-        let id = app.server.send(to, &sms_request("receipt", to, text));
+        let person = json!({"id": &to[1..], "phone": to, "attributes": {"text": text}});
+        app.server.post("/v1/workflows/note/trigger", to, &json!({"to": {"recipients": [person]}}));
+        let id = wait_until("the step is sent", Duration::from_secs(40), || {
+            let runs = app.server.get(&format!("/v1/recipients/{}/runs", &to[1..]));
+            runs["data"][0]["steps"][0]["notification"].as_str().map(str::to_owned)
+        });
         assert_eq!(expect_final_state(&app.server, &id, "failed")["timeline"][1]["text"], expected);
     }
     wait_until("both misses are counted", Duration::from_secs(40), || {

@@ -16,7 +16,7 @@ use belfry_request::fields::FieldProblem;
 use belfry_request::json::Node;
 use belfry_request::warnings::Warnings;
 use belfry_templates::cells::Cells;
-use belfry_templates::inputs::RelayedHeaders;
+use belfry_templates::inputs::{RelayedHeaders, RenderInputs};
 use belfry_templates::people::{People, sample_recipient};
 
 use crate::Candidate;
@@ -25,7 +25,7 @@ use crate::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries,
 use crate::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
 use crate::refusal::Refusal;
 use crate::stored_recipients::RequestContext;
-use crate::submission::warnings::{check_quiet_hours, inspect_messages};
+use crate::submission::warnings::inspect_messages;
 use crate::submission::{Submission, ValidationContext, find_problems, validate_request};
 use crate::unreadable;
 
@@ -114,8 +114,13 @@ impl IntakeService {
             );
         }
         let mut candidate = self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await;
-        if let Ok(Some(planned)) = &candidate.plan {
-            check_quiet_hours(planned, &(self.platform.policy)(), &mut candidate.warnings);
+        if let Ok(Some(planned)) = &candidate.plan
+            && expires_in_quiet_hours(planned, &(self.platform.policy)())
+        {
+            let detail =
+                "has quiet hours that last until the message has expired; use another class, or a later expiry";
+            let errors = vec![FieldProblem::new("/class", detail)];
+            candidate.plan = Err(Refusal { too_old: false, transient: true, errors });
         }
         // The category's class could not be read. Refuse the request even if validation could read it, or a retry would
         // get another id, and the key's limits would go unchecked.
@@ -377,6 +382,16 @@ impl IntakeService {
         let validation = ValidationContext { people: Some(&people), ..self.validation_context(&policy, context, now) };
         find_problems(node, validation).await
     }
+}
+
+/// Whether the class's quiet hours would hold every delivery until it has expired.
+fn expires_in_quiet_hours(planned: &PlannedNotification, policy: &Policy) -> bool {
+    let Some(hours) = &policy.admission_rules(&planned.notification.class).quiet_hours else { return false };
+    let zone = RenderInputs::json_time_zone(&planned.inputs);
+    planned.deliveries.iter().all(|delivery| {
+        hours.next_allowed_at(delivery.due_at, zone.as_deref()) >= delivery.expires_at
+            && delivery.due_at < delivery.expires_at
+    })
 }
 
 fn deduplication_window(notification: &Notification) -> Duration {

@@ -1,14 +1,58 @@
 //! Finds content that a provider cannot send, so that the request is refused instead of failing later.
 
+use belfry_core::message::sms::count_sms_segments;
 use belfry_core::message::{Address, RenderedContent};
 use belfry_core::policy::Route;
 use belfry_core::policy::routing::RouteSubject;
 use belfry_core::slack::{ADDRESS_PREFIX, MAX_TEXT_CHARS};
-use belfry_request::fields::FieldProblem;
+use belfry_request::fields::{FieldProblem, ProblemKind};
 use belfry_templates::inputs::RenderInputs;
 
 use crate::address_slot::AddressSlot;
 use crate::submission::ValidationContext;
+
+/// In either encoding, an SMS segment holds at least this many bytes of the text's UTF-8.
+const MIN_SEGMENT_BYTES: usize = 67;
+
+/// Finds an SMS that exceeds `max_segments`, and a number that no provider's `countries` allows. A workflow's step is
+/// left to fail as a delivery, so that its run goes on to any fallback. A sample's number says nothing.
+pub(super) fn find_unsendable(
+    context: &ValidationContext<'_>,
+    class: &str,
+    inputs: &RenderInputs,
+    (slot, message): (&AddressSlot, &RenderedContent),
+    is_sample: bool,
+) -> Option<FieldProblem> {
+    if !slot.channel.uses_phone() || context.is_step {
+        return None;
+    }
+    let (policy, caller) = (context.policy, context.request_context.caller);
+    let brand = inputs.brand.as_ref().map(|brand| brand.id.as_str());
+    let routes = policy.route_providers(slot.channel, RouteSubject { class, tenant: &caller.tenant, brand });
+    let adapters = || routes.iter().filter_map(|route| Some(&policy.providers.get(&route.provider)?.adapter));
+    let refuse =
+        |pointer, detail| Some(FieldProblem::new(pointer, detail).with_kind(ProblemKind::Unsendable(slot.channel)));
+    // All providers of a route have the same limit.
+    if let RenderedContent::Sms { text, .. } = message
+        && let Some(limit) = adapters().find_map(|adapter| adapter.max_sms_segments()).map(usize::from)
+        && text.len() > limit * MIN_SEGMENT_BYTES
+        && let count = count_sms_segments(text)
+        && count > limit
+    {
+        let detail = format!(
+            "needs {count} SMS segments, and the provider allows {limit}. Shorten it, or raise max_segments. A single curly \
+             quote or emoji reduces every segment from 153 characters to 67"
+        );
+        return refuse(if inputs.source.template_ref().is_some() { "/template" } else { "/content" }, detail);
+    }
+    let refusal_count = adapters().filter(|adapter| !adapter.allows_country(&slot.address)).count();
+    let is_refused = !routes.is_empty() && refusal_count == routes.len();
+    if is_refused && !is_sample && policy.may_send(slot.channel, &caller.environment, &slot.address.0) {
+        let detail = format!("is invalid, or in a country that no provider for {} lists in `countries`", slot.channel);
+        return refuse("/to/phone", detail);
+    }
+    None
+}
 
 /// Checks that every provider on the message's route can send the message, because weighted routing or failover may
 /// choose any of them. An email for the outbox has no such limits. If they differ by content or country, one provider is

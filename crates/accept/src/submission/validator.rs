@@ -8,7 +8,7 @@ use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::Collapse;
 use belfry_domain::{ChannelKind, Class, Priority};
 use belfry_request::address;
-use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::fields::{FieldProblem, ProblemKind, Problems};
 use belfry_request::json::{Node, RawJson};
 use belfry_request::object::RequestObject as _;
 use belfry_request::recipient::ParsedRecipient;
@@ -55,20 +55,46 @@ enum Hashing {
     Skipped,
 }
 
-/// Validates the request until its devices are those for its push type. Rendering does not depend on the devices, so
-/// the type is corrected at most twice.
+/// Validates the request again without each channel that turns out to be unsendable, so that another one is used.
 async fn validate<'a>(
     node: &Node<'_>,
     extra_member: Option<&str>,
     context: ValidationContext<'a>,
     hashing: Hashing,
 ) -> Result<Submission<'a>, Refusal> {
+    let mut unsendable = Vec::new();
+    let mut first_refusal = None;
+    loop {
+        let refusal = match validate_for_push_type(node, extra_member, context, hashing, &unsendable).await {
+            Err(refusal) if !refusal.errors.iter().any(FieldProblem::is_retryable) => refusal,
+            result => return result,
+        };
+        let channel = refusal.errors.iter().find_map(|problem| match problem.kind? {
+            ProblemKind::Unsendable(channel) => Some(channel),
+            _ => None,
+        });
+        let refusal = first_refusal.unwrap_or(refusal);
+        let Some(channel) = channel.filter(|channel| !unsendable.contains(channel)) else { return Err(refusal) };
+        unsendable.push(channel);
+        first_refusal = Some(refusal);
+    }
+}
+
+/// Validates the request until its devices are those for its push type. Rendering does not depend on the devices, so
+/// the type is corrected at most twice.
+async fn validate_for_push_type<'a>(
+    node: &Node<'_>,
+    extra_member: Option<&str>,
+    context: ValidationContext<'a>,
+    hashing: Hashing,
+    unsendable: &[ChannelKind],
+) -> Result<Submission<'a>, Refusal> {
     let mut tokens = TokenSelection::for_request(node.source());
     // A failed render leaves the push type unknown. Validating again as an alert would hide the failure behind a
     // missing address.
     let is_render_failure = |problem: &FieldProblem| problem.is_retryable() || problem.missing_variable.is_some();
     loop {
-        match (validate_once(node, extra_member, context, hashing, &mut tokens).await, tokens.corrected()) {
+        match (validate_once(node, extra_member, context, hashing, unsendable, &mut tokens).await, tokens.corrected()) {
             (Err(refusal), Some(_)) if refusal.errors.iter().any(is_render_failure) => return Err(refusal),
             (_, Some(corrected)) => tokens = corrected,
             (Err(mut refusal), None) if tokens.depends_on_type => {
@@ -88,6 +114,7 @@ async fn validate_once<'a>(
     extra_member: Option<&str>,
     context: ValidationContext<'a>,
     hashing: Hashing,
+    unsendable: &[ChannelKind],
     tokens: &mut TokenSelection,
 ) -> Result<Submission<'a>, Refusal> {
     let mut problems = Problems::default();
@@ -108,7 +135,7 @@ async fn validate_once<'a>(
     let (source, (cc, bcc)) = validator.read_source(locale.as_deref(), is_digest_class);
     let mut to = without_copies_to_recipient(push::with_selected_devices(Destinations { cc, bcc, ..to }, tokens));
     let escalation = validator.resolve_escalation(class);
-    let selection = validator.select_channels(class, escalation.as_ref(), &mut to).await;
+    let selection = validator.select_channels(class, escalation.as_ref(), unsendable, &mut to).await;
     if safe_channels.is_some_and(|channels| !selection.needs_only(&channels)) {
         return Err(Refusal { too_old: false, transient: true, errors: vec![unreadable::profile()] });
     }
@@ -282,6 +309,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         &mut self,
         class: Option<&Class>,
         escalation: Option<&Escalation>,
+        unsendable: &[ChannelKind],
         to: &mut Destinations,
     ) -> channels::ChannelSelection {
         let recipients = self.context.request_context.recipients;
@@ -299,6 +327,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             recipients,
             policy: self.context.policy,
             environment,
+            unsendable,
             needs_named_channels: self.context.is_step,
         };
         let selection = channels::select_channels(&mut self.request, class, escalation, addressing, &mut self.problems);
@@ -329,6 +358,10 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             let channel = slots[index].channel;
             self.push_types.extend(rendered_push_type(channel, &message).map(|push_type| (channel, push_type)));
             unsupported_problem = unsupported_problem.take().or_else(|| push::check_addressing(&inputs.to, &message));
+            unsupported_problem = unsupported_problem.take().or_else(|| {
+                let is_sample = matches!(hashing, Hashing::Skipped);
+                provider_limits::find_unsendable(&context, &class.name, inputs, (&slots[index], &message), is_sample)
+            });
             if unsupported_problem.is_none() {
                 match provider_limits::check_content(&context, &class.name, inputs, &slots[index], &message) {
                     Ok(routes) if routes.is_empty() => {}
@@ -336,7 +369,6 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
                     Err(problem) => unsupported_problem = Some(problem),
                 }
             }
-            warnings::check_sms_length(&context, &class.name, inputs, &message, &mut self.warnings);
             warnings::check_reply_to(&message, &mut self.warnings);
             message_bytes += recent_renders::estimated_bytes(&message);
             if (context.is_preview || message_bytes <= recent_renders::MAX_NOTIFICATION_BYTES)

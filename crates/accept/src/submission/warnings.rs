@@ -2,45 +2,17 @@
 
 use belfry_core::message::RenderedContent;
 use belfry_core::message::sms::{CostlyCharacter, count_sms_segments};
-use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::deliveries::PlannedNotification;
 use belfry_directory::categories::SECURITY_TEMPLATES;
-use belfry_domain::{ChannelKind, ReasonCode, State};
+use belfry_domain::{ReasonCode, State};
 use belfry_request::warnings::{WarningCode, Warnings};
 use belfry_templates::email_risks::{EmailRisk, find_risks};
-use belfry_templates::inputs::{ContentSource, RenderInputs};
+use belfry_templates::inputs::ContentSource;
 
-use crate::submission::{Submission, ValidationContext};
+use crate::submission::Submission;
 
 const RECEIPT_TEMPLATE: &str = "receipt";
-/// In either encoding, an SMS segment holds at least this many bytes of the text's UTF-8.
-const MIN_SEGMENT_BYTES: usize = 67;
-
-/// Warns about an SMS that exceeds `max_segments`, which is the same for all providers of a route.
-pub(crate) fn check_sms_length(
-    context: &ValidationContext<'_>,
-    class: &str,
-    inputs: &RenderInputs,
-    message: &RenderedContent,
-    warnings: &mut Warnings,
-) {
-    let RenderedContent::Sms { text, .. } = message else { return };
-    let brand = inputs.brand.as_ref().map(|brand| brand.id.as_str());
-    let subject = RouteSubject { class, tenant: &context.request_context.caller.tenant, brand };
-    let routes = context.policy.route_providers(ChannelKind::Sms, subject);
-    let limit =
-        routes.iter().find_map(|route| context.policy.providers.get(&route.provider)?.adapter.max_sms_segments());
-    let Some(limit) = limit.map(usize::from).filter(|limit| text.len() > limit * MIN_SEGMENT_BYTES) else { return };
-    let count = count_sms_segments(text);
-    if count > limit {
-        let message = format!(
-            "The SMS needs {count} segments and the provider allows {limit}, so it will fail. Shorten it, or raise \
-             max_segments. A single curly quote or emoji reduces every segment from 153 characters to 67."
-        );
-        warnings.add(WarningCode::SmsTooLong, message);
-    }
-}
 
 /// Warns about what a previewed row would cost or risk as it is really sent, and returns its number of SMS segments.
 pub(crate) fn inspect_messages(submission: &mut Submission<'_>) -> usize {
@@ -78,24 +50,6 @@ pub(crate) fn check_class(submission: &mut Submission<'_>) {
             submission.class.name
         );
         submission.warnings.add(WarningCode::OptionalClass, message);
-    }
-}
-
-/// Warns about a message that its class's quiet hours would hold until it has expired.
-pub(crate) fn check_quiet_hours(planned: &PlannedNotification, policy: &Policy, warnings: &mut Warnings) {
-    let class = &planned.notification.class;
-    let Some(hours) = &policy.admission_rules(class).quiet_hours else { return };
-    let zone = RenderInputs::json_time_zone(&planned.inputs);
-    if planned
-        .deliveries
-        .iter()
-        .any(|delivery| hours.next_allowed_at(delivery.due_at, zone.as_deref()) >= delivery.expires_at)
-    {
-        let message = format!(
-            "The quiet hours of the class {class} last until the message has expired, so it will not be sent. Use a \
-             class without quiet hours, or a later expiry."
-        );
-        warnings.add(WarningCode::QuietHoursPastExpiry, message);
     }
 }
 

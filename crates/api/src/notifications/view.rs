@@ -122,7 +122,8 @@ pub struct NotificationView {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false, max_items = 40)]
     pub left_out: Vec<LeftOutView>,
-    /// The channels that were left out, each with its reason: `no_address` (with `partial`) or `no_provider`.
+    /// The channels that were left out, each with its reason: `no_address` (with `partial`), `no_provider` or
+    /// `unsupported`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     pub skipped_channels: BTreeMap<String, String>,
