@@ -218,7 +218,8 @@ impl RedisStore {
         self.ensure_same_installation()?;
         let mut all_args = vec![operation.as_bytes().to_vec()];
         all_args.extend(args);
-        let call = ScriptCall { script: &self.scripts.broadcast, keys, args: all_args, wait_for, generation: None };
+        let script = self.scripts.broadcast.allowing_oom(operation == "write");
+        let call = ScriptCall { script, keys, args: all_args, wait_for, generation: None };
         // Redis truncates a Lua array at its first nil, so the reply may be empty.
         Ok(replies::into_list(self.client.run(call).await?)?.into_iter().next().unwrap_or(Value::Nil))
     }

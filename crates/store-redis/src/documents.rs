@@ -15,6 +15,9 @@ use crate::codec::{Result, corrupt, decode_key};
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 
+/// A full server still takes a document of this size, because sessions, settings and cancellations need theirs.
+const MAX_BYTES_WHEN_FULL: usize = 64 << 10;
+
 #[async_trait]
 impl DocumentStore for RedisStore {
     async fn swap_document(
@@ -70,8 +73,10 @@ impl RedisStore {
     async fn run_document_script(&self, keys: &[Key], args: &[&[u8]], wait_for: WaitFor) -> Result<Value> {
         self.ensure_same_installation()?;
         let keys = keys.iter().map(|key| self.key_names.document(key)).collect();
+        let is_small = args.iter().all(|arg| arg.len() <= MAX_BYTES_WHEN_FULL);
+        let script = self.scripts.document.allowing_oom(wait_for == WaitFor::Durable && is_small);
         let args = args.iter().map(|arg| arg.to_vec()).collect();
-        let call = ScriptCall { script: &self.scripts.document, keys, args, wait_for, generation: None };
+        let call = ScriptCall { script, keys, args, wait_for, generation: None };
         let [reply] = replies::into_array(self.client.run(call).await?)?;
         Ok(reply)
     }

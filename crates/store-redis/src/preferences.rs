@@ -92,7 +92,8 @@ impl RedisStore {
         self.ensure_same_installation()?;
         let mut all_args = vec![operation.as_bytes().to_vec()];
         all_args.extend(args);
-        let call = ScriptCall { script: &self.scripts.preferences, keys, args: all_args, wait_for, generation: None };
+        let script = self.scripts.preferences.allowing_oom(wait_for == WaitFor::Durable);
+        let call = ScriptCall { script, keys, args: all_args, wait_for, generation: None };
         let [reply] = replies::into_array(self.run_consent_script(call).await?)?;
         Ok(reply)
     }

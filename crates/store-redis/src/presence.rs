@@ -130,7 +130,7 @@ impl RedisStore {
         let reply = self
             .client
             .run(ScriptCall {
-                script: &self.scripts.presence,
+                script: self.scripts.presence.allowing_oom(!matches!(action, PresenceAction::ListOnly)),
                 keys,
                 args,
                 wait_for: WaitFor::Executed,

@@ -109,7 +109,8 @@ impl RedisStore {
             self.key_names.schedules(b"due"),
             self.key_names.schedules(&owner_index_name),
         ];
-        let call = ScriptCall { script: &self.scripts.schedule, keys, args: all_args, wait_for, generation: None };
+        let script = self.scripts.schedule.allowing_oom(wait_for == WaitFor::Durable);
+        let call = ScriptCall { script, keys, args: all_args, wait_for, generation: None };
         let [reply] = replies::into_array(self.client.run(call).await?)?;
         Ok(reply)
     }

@@ -11,6 +11,7 @@ pub struct Script {
     hash: String,
     /// Index of the argument (`0` or `1`) that tells the script it may have run before, if the script has one.
     pub retry_flag_index: Option<usize>,
+    oom_variant: Option<Box<Self>>,
 }
 
 impl Script {
@@ -34,6 +35,22 @@ impl Script {
         Self::from_source(name, &format!("#!lua flags=allow-oom\n{}", parts.concat()))
     }
 
+    /// Builds a script of which only some calls may write when the server is out of memory: those that stop sending,
+    /// which goes on there. Its reads need the plain form, which also runs on a server that refuses writes.
+    ///
+    /// # Panics
+    /// As [`Script::new`].
+    #[must_use]
+    pub fn may_allow_oom(name: &'static str, parts: &[&str]) -> Self {
+        Self { oom_variant: Some(Box::new(Self::allow_oom(name, parts))), ..Self::new(name, parts) }
+    }
+
+    /// Selects the form of a script from [`Script::may_allow_oom`].
+    #[must_use]
+    pub fn allowing_oom(&self, is_allowed: bool) -> &Self {
+        self.oom_variant.as_deref().filter(|_| is_allowed).unwrap_or(self)
+    }
+
     /// Declares the argument (1-based, as in Lua) that flags a retry after a lost reply. On a retry, the script must
     /// return the same items as the first run and must not mistake that run's writes for another client's.
     #[must_use]
@@ -45,7 +62,7 @@ impl Script {
         let text = expand_placeholders(source)
             .unwrap_or_else(|placeholder| panic!("Lua script `{name}` has an unknown placeholder `{placeholder}`"));
         let hash = redis::Script::new(&text).get_hash().to_owned();
-        Self { name, text, hash, retry_flag_index: None }
+        Self { name, text, hash, retry_flag_index: None, oom_variant: None }
     }
 
     #[must_use]

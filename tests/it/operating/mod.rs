@@ -4,6 +4,7 @@ mod alerts;
 mod cardinality;
 mod dashboards;
 mod exposition;
+mod full_store;
 mod idle;
 mod incidents;
 mod index_page;
