@@ -63,6 +63,18 @@ fn names_lose_only_the_apostrophe_that_the_export_added() {
 }
 
 #[test]
+fn a_first_name_alone_keeps_a_stored_name_that_starts_with_it() {
+    let importer = Importer::start();
+    importer.import("id,name\nann,Ann Lee\nanna,Anna Berg\nbo,Bo Ek", &[], 0);
+    let report = importer.import("id,First Name\nann,Ann\nanna,Ann\ncy,Cy", &[], 0);
+    assert!(report.ends_with("3 rows: 1 created, 1 updated, 1 unchanged, 0 invalid.\n"), "{report}");
+    importer.import("id,name\nbo,Bo", &[], 0);
+    for (id, name) in [("ann", "Ann Lee"), ("anna", "Ann"), ("bo", "Bo"), ("cy", "Cy")] {
+        importer.assert_stored(id, &json!({"name": name}));
+    }
+}
+
+#[test]
 fn a_wide_export_with_a_postal_address_is_imported() {
     let importer = Importer::start();
     let columns: String = (1..100).flat_map(|number| [",attributes.a".to_owned(), number.to_string()]).collect();

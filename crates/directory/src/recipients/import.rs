@@ -39,6 +39,8 @@ request! {
         devices: Vec<ImportedDevice> = list(MAX_DEVICES, imported_device()),
         /// For a recipient who has preferences already, only the opt-outs are stored.
         preferences: Option<PreferencesRequest> = nested::<PreferencesRequest>(),
+        /// Says that `name` is only a first name, so that a stored name which starts with it is kept.
+        first_name_only: Option<bool> = boolean(),
     }
 }
 
@@ -71,13 +73,11 @@ pub fn imported_recipient<'a>() -> Rule<impl Reader<'a, ImportedRecipient>> {
     let names = [&["id"], ProfileRequest::field_names(), ImportExtras::field_names()].concat();
     rules::custom(Kind::of::<ImportedRecipient>(), move |node: &Node<'a>, problems: &mut Problems| {
         ProfileRequest::read_known(node, &names, problems)?;
-        let ImportExtras { devices, preferences } = ImportExtras::read_fields(node, problems);
+        let ImportExtras { devices, preferences, first_name_only } = ImportExtras::read_fields(node, problems);
         let id = Field::read(node, "id", &id_rule()).take(problems)?;
-        Some(ImportedRecipient {
-            person: InlineRecipient { id, patch: ProfilePatch::from_valid(node) },
-            devices,
-            preferences,
-        })
+        let mut patch = ProfilePatch::from_valid(node);
+        patch.is_first_name_only = first_name_only == Some(true);
+        Some(ImportedRecipient { person: InlineRecipient { id, patch }, devices, preferences })
     })
 }
 

@@ -29,6 +29,9 @@ pub struct ProfilePatch {
     fields: BTreeMap<String, Option<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<i64>,
+    /// Set only by an import, whose patches are not stored.
+    #[serde(skip)]
+    pub(super) is_first_name_only: bool,
 }
 
 impl fmt::Debug for ProfilePatch {
@@ -46,15 +49,16 @@ impl ProfilePatch {
             if name == ATTRIBUTES && !value.is_null() {
                 let attributes = members_with_nulls(value).iter();
                 fields.extend(attributes.map(|(name, value)| (format!("{ATTRIBUTE_PREFIX}{name}"), text(value))));
-            } else if !matches!(name.as_ref(), "id" | "devices" | "preferences" | SEQUENCE) {
+            } else if !matches!(name.as_ref(), "id" | "devices" | "preferences" | "first_name_only" | SEQUENCE) {
                 fields.insert(name.to_string(), text(value));
             }
         }
-        Self { fields, sequence: node.member(SEQUENCE).and_then(|sequence| sequence.raw.parse().ok()) }
+        let sequence = node.member(SEQUENCE).and_then(|sequence| sequence.raw.parse().ok());
+        Self { fields, sequence, is_first_name_only: false }
     }
 
     pub fn removing<'a>(fields: impl IntoIterator<Item = &'a str>) -> Self {
-        Self { fields: fields.into_iter().map(|field| (field.to_owned(), None)).collect(), sequence: None }
+        Self { fields: fields.into_iter().map(|field| (field.to_owned(), None)).collect(), ..Self::default() }
     }
 
     /// Returns the patch that also removes every field that this one omits.
@@ -121,7 +125,18 @@ impl ProfilePatch {
         if later.fields.contains_key(ATTRIBUTES) {
             self.fields.retain(|field, _| !field.starts_with(ATTRIBUTE_PREFIX));
         }
+        if later.fields.contains_key("name") {
+            self.is_first_name_only = later.is_first_name_only;
+        }
         self.fields.extend(later.fields);
+    }
+
+    /// Leaves out the name if `stored_name` is that name followed by more words.
+    pub(super) fn yield_to_full_name(&mut self, stored_name: &str) {
+        let Some(Some(name)) = self.fields.get("name") else { return };
+        if stored_name.to_lowercase().starts_with(&format!("{} ", name.to_lowercase())) {
+            self.fields.remove("name");
+        }
     }
 
     /// Leaves out the fields that were written after `at`, whatever the sequences say.

@@ -172,6 +172,11 @@ impl RecipientService {
             write.at = as_of.unwrap_or_else(|| self.next_write_time(&base));
             for patch in [&mut write.patch].into_iter().chain(&mut write.later_patches) {
                 patch.yield_to_writes_after(&base, write.at);
+                if patch.is_first_name_only {
+                    let identity = self.platform.vault.open_identity(owner, &write.id, &base);
+                    let identity = identity.map(Some).or_else(StoreError::absent_if_missing_key)?;
+                    patch.yield_to_full_name(&identity.and_then(|identity| identity.name).unwrap_or_default());
+                }
             }
             let Recipient { profile: old, devices } = stored.unwrap_or_default();
             let profile = self.merge(owner, &write, base)?;

@@ -296,6 +296,9 @@ impl Target for Profiles<'_> {
         };
         let mut item = json!({"id": id});
         if let Some(name) = full_name(header, cell) {
+            if cell(FIRST_NAME.name).is_some_and(|first_name| to_one_line(first_name) == name) {
+                item["first_name_only"] = true.into();
+            }
             item["name"] = name.into();
         }
         for field in ["email", "phone", "locale", "time_zone", "avatar_url"] {
