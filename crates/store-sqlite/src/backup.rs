@@ -62,7 +62,7 @@ pub struct Backup {
 /// # Errors
 /// The database cannot be read, or its disk has no room for the copy.
 pub fn back_up(database: &Path, now: UnixMs) -> io::Result<Backup> {
-    let staged = Staged::copy_of(database, path_with_suffix(database, &format!(".backup-{}", now.0)))?;
+    let staged = Staged::copy_of(database, path_with_suffix(database, &format!(".unfinished-backup-{}", now.0)))?;
     let integrity = check_integrity(&staged.0);
     Ok(Backup { file: File::open(&staged.0)?, integrity })
 }
@@ -77,7 +77,8 @@ pub fn check_integrity(database: &Path) -> io::Result<()> {
     if result == "ok" { Ok(()) } else { Err(io::Error::other(result.replace('\n', " "))) }
 }
 
-/// The copies beside a database: the backup from before its format was raised, and the databases that restores replaced.
+/// The copies beside a database: the backup from before its format was raised, the databases that restores replaced, and
+/// what a killed backup or restore has left.
 #[derive(Clone)]
 pub struct OldStores {
     database: PathBuf,
@@ -130,8 +131,9 @@ impl OldStores {
 /// Matches only the names that Belfry gives, because an operator's own backup may have a similar one.
 fn is_copy_suffix(suffix: &str) -> bool {
     let suffix = ["-wal", "-shm", "-journal"].iter().find_map(|end| suffix.strip_suffix(end)).unwrap_or(suffix);
+    let time = [".replaced-", ".restoring-", ".unfinished-backup-"].iter().find_map(|start| suffix.strip_prefix(start));
     [".before-upgrade", ".before-upgrade-partial"].contains(&suffix)
-        || suffix.strip_prefix(".replaced-").is_some_and(|time| time.parse::<u64>().is_ok())
+        || time.is_some_and(|time| time.trim_end_matches("-rebuilt").parse::<u64>().is_ok())
 }
 
 fn system_time(time: UnixMs) -> SystemTime {
@@ -215,4 +217,23 @@ fn rebuild_indexes(path: &Path) -> io::Result<()> {
     check_integrity(&rebuilt.0)?;
     File::open(&rebuilt.0)?.sync_all()?;
     fs::rename(&rebuilt.0, path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_killed_backup_or_restore_has_left_is_deleted_with_the_old_stores() {
+        let dir = tempfile::tempdir().unwrap();
+        let database = dir.path().join("belfry.db");
+        let left = [".unfinished-backup-17", ".restoring-17", ".restoring-17-wal", ".restoring-17-rebuilt"];
+        let kept = ["", "-wal", ".backup-20270110", ".restoring-notes"];
+        for suffix in [left, kept].concat() {
+            fs::write(path_with_suffix(&database, suffix), "").unwrap();
+        }
+        OldStores::of(&database).delete(None).unwrap();
+        let exists = |suffix| path_with_suffix(&database, suffix).exists();
+        assert_eq!([left.map(exists), kept.map(exists)], [[false; 4], [true; 4]]);
+    }
 }
