@@ -27,30 +27,46 @@ macro_rules! warning_codes {
     };
 }
 
+// A comment says why a correct program can get the warning.
 warning_codes! {
+    // A caller cannot know of a bounce or a block beforehand.
     RequiredSuppressed = "required_suppressed",
+    // The address is valid, and the recipients' servers may all take it.
     ReplyToNeedsSmtputf8 = "reply_to_needs_smtputf8",
+    // Opt-outs and later additions to the providers can still make the messages fit.
     RateLimitTooLow = "rate_limit_too_low",
+    // A text may be about template syntax.
     ContentNotRendered = "content_not_rendered",
     CodeMayUseStoredAddress = "code_may_use_stored_address",
     CodeReusedWithOtherData = "code_reused_with_other_data",
+    // Someone may comment on a document that only they follow.
     NoRecipientsLeft = "no_recipients_left",
+    // Midnight may be the intended time.
     DateWithoutLocalTime = "date_without_local_time",
     ReplacedOtherWorkspace = "replaced_other_workspace",
     UnsentMessagesKept = "unsent_messages_kept",
+    // Cron defines the 31st to skip the shorter months.
     DayMissingFromMonths = "day_missing_from_months",
     SuppressionBlocksRequired = "suppression_blocks_required",
     OptInRemoved = "opt_in_removed",
     TopicBrandRemoved = "topic_brand_removed",
+    // A brand may be meant to send everything from its own number.
     BrandOverridesSender = "brand_overrides_sender",
     AddressOfBlockedRecipient = "address_of_blocked_recipient",
+    // Ignoring a late write is what `sequence` is for.
     WriteIgnored = "write_ignored",
+    // Only some mail clients clip, and they link to the rest.
     EmailClipped = "email_clipped",
+    // The email is valid, and only some filters object.
     TrackedUrl = "tracked_url",
+    // The symbol may be worth its cost.
     SmsCharacter = "sms_character",
     IdIsNotRecipient = "id_is_not_recipient",
+    // The subscribers of today may be the intended ones.
     TopicReadEarly = "topic_read_early",
+    // Starting again for everyone may be the purpose of the replacement.
     ReplaceForgetsExits = "replace_forgets_exits",
+    // Some applications update profiles only through triggers.
     AddressChanged = "address_changed",
     OptionalClass = "optional_class",
 }
