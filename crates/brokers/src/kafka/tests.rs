@@ -55,6 +55,8 @@ async fn read_transactions(properties: &[&str]) -> Vec<Vec<u8>> {
         }
     };
     tokio::time::timeout(TIMEOUT, read_all).await.expect("the lag reaches zero");
+    // Once the cluster is gone, closing would go on in the background while the process exits.
+    drop([reader.consumer.take(), monitor.consumer.take()]);
     bodies
 }
 
