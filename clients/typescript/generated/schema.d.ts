@@ -4983,8 +4983,8 @@ export interface components {
         FieldProblem: {
             /**
              * @description `header_not_found` if no row of an uploaded table names a known column, `invalid_encoding` if it has bytes that
-             *     are not valid in its encoding, or `no_provider` if a channel has no provider
-             *     and `outbox.fallback` is false. More codes may be added.
+             *     are not valid in its encoding, or `no_provider` if no channel of the request has a provider.
+             *     More codes may be added.
              */
             code?: string;
             /** @description The 1-based column in `line`; 0 if unknown. */
@@ -5227,6 +5227,8 @@ export interface components {
              * @example ann@example.com
              */
             email?: string | null;
+            /** @description Says that `name` is only a first name, so that a stored name which starts with it is kept. */
+            first_name_only?: boolean;
             /** @description Your ID for the recipient. */
             id: string;
             /** @description A language tag. */
@@ -6465,7 +6467,10 @@ export interface components {
             scope?: string;
             /** Format: date-time */
             send_at?: string;
-            /** @description The channels that were left out, each with its reason: `no_address` (with `partial`) or `no_provider`. */
+            /**
+             * @description The channels that were left out, each with its reason: `no_address` (with `partial`), `no_provider` or
+             *     `unsupported`.
+             */
             skipped_channels?: {
                 [key: string]: string;
             };
@@ -6934,7 +6939,10 @@ export interface components {
              * @description Duplicate requests are recognized until this time.
              */
             remembered_until: string;
-            /** @description The channels that were left out, each with its reason: `no_address` (with `partial`) or `no_provider`. */
+            /**
+             * @description The channels that were left out, each with its reason: `no_address` (with `partial`), `no_provider` or
+             *     `unsupported`.
+             */
             skipped_channels?: {
                 [key: string]: string;
             };
@@ -9222,7 +9230,7 @@ export interface components {
     parameters: never;
     requestBodies: never;
     headers: {
-        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `sms_too_long`, `reply_to_needs_smtputf8`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `channel_without_provider`, `write_ignored`, `email_clipped`, `tracked_url`, `sms_character`, `id_is_not_recipient`, `topic_read_early`, `replace_forgets_exits`, `address_changed`, `optional_class`, `quiet_hours_past_expiry`, and more may be added. */
+        /** @description The request succeeded, but probably does not do what you want. One line per warning, as an RFC 8941 list: `code; message="What is wrong. How to fix it."`. It may be absent from a replay. The codes are `required_suppressed`, `reply_to_needs_smtputf8`, `rate_limit_too_low`, `content_not_rendered`, `code_may_use_stored_address`, `code_reused_with_other_data`, `no_recipients_left`, `date_without_local_time`, `replaced_other_workspace`, `unsent_messages_kept`, `day_missing_from_months`, `suppression_blocks_required`, `opt_in_removed`, `topic_brand_removed`, `brand_overrides_sender`, `address_of_blocked_recipient`, `write_ignored`, `email_clipped`, `tracked_url`, `sms_character`, `id_is_not_recipient`, `topic_read_early`, `replace_forgets_exits`, `address_changed`, `optional_class`, and more may be added. */
         "Belfry-Warning": string;
         /** @description The API key's remaining allowance on this node. Present if rate limiting is configured and the request was counted or exceeded the limit. */
         RateLimit: string;

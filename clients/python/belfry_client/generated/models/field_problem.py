@@ -20,8 +20,8 @@ class FieldProblem:
             of the path.
         code (str | Unset): `header_not_found` if no row of an uploaded table names a known column, `invalid_encoding`
             if it has bytes that
-            are not valid in its encoding, or `no_provider` if a channel has no provider
-            and `outbox.fallback` is false. More codes may be added.
+            are not valid in its encoding, or `no_provider` if no channel of the request has a provider.
+            More codes may be added.
         column (int | Unset): The 1-based column in `line`; 0 if unknown.
         file (str | Unset): For an error in a template: the file's path.
         line (int | Unset): The 1-based line in `file`; 0 if unknown.

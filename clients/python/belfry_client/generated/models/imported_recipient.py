@@ -31,6 +31,8 @@ class ImportedRecipient:
             an imported one.
         email (None | str | Unset): `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are
             accepted.
+        first_name_only (bool | Unset): Says that `name` is only a first name, so that a stored name which starts with
+            it is kept.
         locale (None | str | Unset): A language tag.
         name (None | str | Unset): The display name, for templates and an email's To header.
         phone (None | str | Unset): A phone number in E.164 format.
@@ -46,6 +48,7 @@ class ImportedRecipient:
     avatar_url: None | str | Unset = UNSET
     devices: list[ImportedDevice] | Unset = UNSET
     email: None | str | Unset = UNSET
+    first_name_only: bool | Unset = UNSET
     locale: None | str | Unset = UNSET
     name: None | str | Unset = UNSET
     phone: None | str | Unset = UNSET
@@ -84,6 +87,8 @@ class ImportedRecipient:
             email = UNSET
         else:
             email = self.email
+
+        first_name_only = self.first_name_only
 
         locale: None | str | Unset
         if isinstance(self.locale, Unset):
@@ -134,6 +139,8 @@ class ImportedRecipient:
             field_dict["devices"] = devices
         if email is not UNSET:
             field_dict["email"] = email
+        if first_name_only is not UNSET:
+            field_dict["first_name_only"] = first_name_only
         if locale is not UNSET:
             field_dict["locale"] = locale
         if name is not UNSET:
@@ -202,6 +209,8 @@ class ImportedRecipient:
 
         email = _parse_email(d.pop("email", UNSET))
 
+        first_name_only = d.pop("first_name_only", UNSET)
+
         def _parse_locale(data: object) -> None | str | Unset:
             if data is None:
                 return data
@@ -260,6 +269,7 @@ class ImportedRecipient:
             avatar_url=avatar_url,
             devices=devices,
             email=email,
+            first_name_only=first_name_only,
             locale=locale,
             name=name,
             phone=phone,

@@ -58,7 +58,8 @@ class Notification:
         scope (str | Unset):
         send_at (datetime.datetime | Unset):
         skipped_channels (NotificationSkippedChannels | Unset): The channels that were left out, each with its reason:
-            `no_address` (with `partial`) or `no_provider`.
+            `no_address` (with `partial`), `no_provider` or
+            `unsupported`.
         template (Template | Unset): The template version that was pinned when the notification was accepted.
         traceparent (str | Unset):
         version (int | Unset):

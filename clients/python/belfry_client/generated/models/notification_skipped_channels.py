@@ -11,7 +11,10 @@ T = TypeVar("T", bound="NotificationSkippedChannels")
 
 @_attrs_define
 class NotificationSkippedChannels:
-    """The channels that were left out, each with its reason: `no_address` (with `partial`) or `no_provider`."""
+    """The channels that were left out, each with its reason: `no_address` (with `partial`), `no_provider` or
+    `unsupported`.
+
+    """
 
     additional_properties: dict[str, str] = _attrs_field(init=False, factory=dict)
 

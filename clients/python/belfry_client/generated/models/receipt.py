@@ -31,7 +31,8 @@ class Receipt:
             waiting, or
             `suppressed` if none of its deliveries may be sent.
         skipped_channels (ReceiptSkippedChannels | Unset): The channels that were left out, each with its reason:
-            `no_address` (with `partial`) or `no_provider`.
+            `no_address` (with `partial`), `no_provider` or
+            `unsupported`.
     """
 
     class_: str
