@@ -197,8 +197,11 @@ impl ServerContext {
         // The file may need secrets that only the server's environment has. A client does without one that nobody named.
         let without_file = (!self.is_file_named).then(|| ConfigSources { file: None, ..self.sources.clone() });
         let load_config = move || {
-            let config =
-                Config::load(&sources).or_else(|errors| without_file.as_ref().map_or(Err(errors), Config::load));
+            let config = Config::load(&sources).or_else(|errors| {
+                let Some(without_file) = &without_file else { return Err(errors) };
+                Config::load(without_file)
+                    .inspect(|_| eprintln!("belfry: ./{CONVENTIONAL_CONFIG_FILE} is not used: {errors}"))
+            });
             Ok(config?.to_cli_config())
         };
         let named_file = self.sources.file.clone().filter(|_| self.is_file_named);

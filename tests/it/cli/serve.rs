@@ -144,7 +144,11 @@ fn sighup_reloads_all_or_nothing() {
     while !is_reload_refused(&fetch_metrics(&server)) {
         assert!(Instant::now() < deadline, "the rejected reload was not counted");
     }
-    assert_eq!(run(dir, &new_class_args, &[]).code, 0);
+    let output = run(dir, &new_class_args, &[]);
+    assert!(
+        output.code == 0 && output.stderr.contains("./belfry.toml is not used: invalid configuration: http.listne"),
+        "{output:?}"
+    );
     server.signal(Signal::TERM);
     let (_, log) = server.wait_for_exit();
     assert!(log.contains("the configuration was reloaded") && log.contains("did you mean"), "{log}");
