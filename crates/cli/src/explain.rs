@@ -14,7 +14,7 @@ use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::terminal::{Colour, OutputStyle};
 use super::time_format::{api_time, format_duration, format_offset, format_time_with_offset};
-use super::view::{describe_destination, describe_skipped_devices};
+use super::view::{describe_destination, describe_skipped_channels, describe_skipped_devices};
 use super::workflows::{explain_run, explain_trigger};
 
 #[derive(Args)]
@@ -72,10 +72,7 @@ fn format_notification(output: &OutputStyle, notification: &NotificationView) ->
     if let Some(SendingStep { name, run, step, .. }) = &notification.workflow {
         text.push_str(&format!(" It was sent by the step {step} of the workflow {name}, in {run}."));
     }
-    let skipped_by_step = notification.workflow.iter().flat_map(|step| &step.skipped_channels);
-    for (channel, reason) in skipped_by_step.chain(&notification.skipped_channels) {
-        text.push_str(&format!(" Not sent by {channel}: {}.", reason.replace('_', " ")));
-    }
+    text.extend(describe_skipped_channels(notification).map(|sentence| format!(" {sentence}")));
     match notification.gathered.len() {
         0 => {}
         count => text.push_str(&format!(

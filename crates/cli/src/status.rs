@@ -13,7 +13,7 @@ use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::slack_connections::describe_revoked;
 use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json, wrap_text};
-use super::view::{describe_destination, describe_skipped_devices};
+use super::view::{describe_destination, describe_skipped_channels, describe_skipped_devices};
 use crate::CliConfig;
 
 const SLACK_SCAN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -169,6 +169,7 @@ pub fn format_notification(style: &OutputStyle, notification: &NotificationView)
     ];
     let headers: Vec<&str> = columns.iter().filter(|(_, is_shown)| *is_shown).map(|(name, _)| *name).collect();
     text.push_str(&format_wrapping_table(style, &headers, &rows));
+    text.extend(describe_skipped_channels(notification).map(|sentence| sentence + "\n"));
     text.push_str(&describe_skipped_devices(notification));
     text
 }

@@ -25,3 +25,10 @@ pub fn describe_skipped_devices(notification: &NotificationView) -> String {
     };
     notification.left_out.iter().map(describe).collect()
 }
+
+/// Returns one sentence for each channel that the request or its workflow step left out.
+pub fn describe_skipped_channels(notification: &NotificationView) -> impl Iterator<Item = String> {
+    let skipped_by_step = notification.workflow.iter().flat_map(|step| &step.skipped_channels);
+    let skipped = skipped_by_step.chain(&notification.skipped_channels);
+    skipped.map(|(channel, reason)| format!("Not sent by {channel}: {}.", reason.replace('_', " ")))
+}

@@ -122,6 +122,19 @@ fn free_port() -> u16 {
 }
 
 #[test]
+fn send_names_a_skipped_channel() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = "outbox.fallback = false\nchannels.email.providers = ['outbox']\n";
+    std::fs::write(dir.path().join("belfry.toml"), config).unwrap();
+    let _server = ServerProcess::start(dir.path(), &["--port", "0"], &[]);
+    let both = ["--phone", "+46701234567", "--sms", "Hello", "--channel", "email", "--channel", "sms"];
+    for wait in [&[][..], &["--wait", "30"]] {
+        let output = run(dir.path(), &[&SEND_ARGS[..], &both, wait].concat(), &[]);
+        assert!(output.code == 0 && output.stdout.contains("Not sent by sms: no provider.\n"), "{output:?}");
+    }
+}
+
+#[test]
 fn sighup_reloads_all_or_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
