@@ -234,7 +234,7 @@ fn slow_history_is_checked_and_redis_memory_is_projected() {
     let new_redis = RedisServer::start_default();
     let new_redis_url = new_redis.url();
     let foreign_url = postgres.url_of(&postgres.create_database()).replace("postgres@", "guest@");
-    let new_env = [env[0], env[1], (env[2].0, &new_redis_url), (env[3].0, &foreign_url)];
+    let new_env = [env[0], env[1], (env[2].0, &new_redis_url), env[3], env[4], (env[5].0, &foreign_url)];
     let checks = run_doctor(dir.path(), &[], &new_env).1;
     assert_check(&checks, "history", "finding", "GRANT CREATE ON SCHEMA to it\nNodes are not ready");
     assert!(checks.iter().all(|check| check.0 != "store format"), "{checks:?}");

@@ -68,7 +68,12 @@ fn typed_value(field_type: FieldType, text: &str) -> Value {
 fn required_examples(form: &SettingForm, key: &str) -> Values {
     let mut values = Values::from_iter(form.kind.iter().map(|kind| ("kind".to_owned(), json!(kind))));
     let is_in_complete_table = |key: &str| COMPLETE_TABLES.iter().any(|table| key.starts_with(table));
-    for field in form.fields.iter().filter(|field| field.required || is_in_complete_table(&field.key)) {
+    let is_provider_list = |key: &str| form.section == "channels" && key == "providers";
+    for field in form
+        .fields
+        .iter()
+        .filter(|field| field.required || is_in_complete_table(&field.key) || is_provider_list(&field.key))
+    {
         let is_needed = field.key.rsplit_once('.').is_none_or(|(table, _)| key.starts_with(&format!("{table}.")));
         if let Some(example) = field.example.as_ref().filter(|_| is_needed) {
             keys::insert(&mut values, &field.key, example.clone());
