@@ -254,8 +254,8 @@ fn slow_the_dashboard_has_every_node_s_warnings_also_after_a_reload() {
     let first = platform.start_node(&[]);
     let second = platform.start_node(&[("BELFRY_CONFIG", config_file.path().to_str().unwrap())]);
     let cookie = first.sign_in();
-    let warning = "traces.sample has no effect";
-    for (text, expected_count) in [("traces.sample = 0.5", 1), ("", 0)] {
+    let warning = "has no effect: no [alerts.to.";
+    for (text, expected_count) in [("alerts.after = '2m'", 1), ("", 0)] {
         std::fs::write(&config_file, text).unwrap();
         second.process.signal(Signal::HUP);
         wait_until("the dashboard has the nodes' warnings", TIMEOUT, || {
