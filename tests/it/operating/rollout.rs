@@ -34,7 +34,7 @@ fn roll_out(node: &LiveServer, password: &str) {
     node.reload(&format!(
         "{SENDERS_CONFIG}[templates]\npath = '{{dir}}/templates'\n[classes.news]\nguarantee = 'at_least_once'\n\
          [providers.main]\nkind = 'smtp'\nurl = 'smtp://user@{address}'\nfrom = 'a@example.com'\n\
-         password_file = '{{dir}}/password'\n"
+         password_file = '{{dir}}/password'\n[channels.email]\nproviders = ['outbox']\n"
     ));
 }
 
