@@ -51,7 +51,7 @@ async function runInEmptyFolder({ admin: adminName, dnsServers = [] }, play) {
     assert.deepEqual(errors, []);
   } catch (error) {
     const pages = browser.contexts().flatMap((context) => context.pages());
-    console.error(error, errors, ...(await Promise.all(pages.map((page) => page.locator("main").innerText()))));
+    console.error(error, errors, ...(await Promise.all(pages.map((page) => page.locator("body").innerText()))));
     process.exitCode = 1;
   }
   await browser.close();

@@ -194,7 +194,8 @@ function gestures(page, url) {
   /** Opens the menu whose button is named `menu`, and selects an item. */
   const choose = async (menu, name) => {
     await page.getByRole("button", { name: menu }).first().click();
-    await page.getByRole("menuitem", { name }).or(page.getByRole("menuitemradio", { name })).first().click();
+    // A menu moves with its button when the page above it loads, and a click could then end on another item.
+    await page.getByRole("menuitem", { name }).or(page.getByRole("menuitemradio", { name })).first().press("Enter");
     await page.getByRole("menu").waitFor({ state: "detached" });
   };
   /** Types into the command palette, and selects the entry named `name`. */
