@@ -35,7 +35,7 @@ fn assert_sound_shards_send(site: &Site, prefix: &str) {
 
 #[test]
 fn the_sound_shards_send_while_one_server_of_six_is_missing() {
-    let mut site = Site::start(Topology::Cluster { replicas_per_primary: 1 }, Durability::OneReplica);
+    let site = Site::start(Topology::Cluster { replicas_per_primary: 1 }, Durability::OneReplica);
     let report = site.nodes[0].doctor();
     assert_eq!(report.matches("Give each primary 2 replicas").count(), 3, "{report}");
     // One of the primaries has the installation's own keys.
@@ -44,8 +44,7 @@ fn the_sound_shards_send_while_one_server_of_six_is_missing() {
     for victim in [replica].into_iter().chain(primaries) {
         site.redis.servers[victim].kill();
         site.redis.wait_for_failover(victim);
-        let node = site.nodes.pop().unwrap();
-        site.nodes.push(node.restart());
+        site.nodes[1].restart();
         site.wait_until_ready();
         assert_sound_shards_send(&site, &format!("without-{victim}"));
         site.redis.servers[victim].restart();
@@ -83,10 +82,10 @@ fn a_failover_while_writes_are_paused_loses_nothing_even_with_ack() {
 
 #[test]
 fn a_failover_by_an_unlisted_sentinel_loses_nothing_with_a_replica() {
-    let mut site = Site::start(Topology::Sentinel, Durability::OneReplica);
+    let site = Site::start(Topology::Sentinel, Durability::OneReplica);
     let leader = format!("{},", site.redis.sentinels[0].address());
     site.nodes.iter().for_each(|node| node.edit_config(&leader, ""));
-    site.nodes = std::mem::take(&mut site.nodes).into_iter().map(Node::restart).collect();
+    site.nodes.iter().for_each(Node::restart);
     site.wait_until_ready();
     let long_work = LongWork::start(&site);
     let intents = callers::call_during(&site, 6, || {

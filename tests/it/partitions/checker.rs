@@ -7,7 +7,7 @@ use belfry_test_support::wait::{wait_until, wait_with_progress};
 use serde_json::{Value, json};
 
 use super::callers::{Intent, Kind, address};
-use super::site::{Durability, Site, TIMEOUT};
+use super::site::{Site, TIMEOUT};
 use crate::kill::reconcile::count_uncertain_attempts;
 
 const BROADCAST_SUBJECT: &str = "newsletter";
@@ -21,7 +21,7 @@ pub enum Rule {
     /// Every copy is in the timeline, and every extra one follows an unknown outcome.
     CopiesAreExplained,
     CancelledIsNotSent,
-    /// With `replicas:1`, nothing is reported as lost, no code is void and no broadcast is paused.
+    /// Unless the durability is `ack`, nothing is reported as lost, no code is void and no broadcast is paused.
     NoFalseAlarm,
 }
 
@@ -64,7 +64,7 @@ pub struct Checker<'a> {
 
 impl<'a> Checker<'a> {
     pub fn new(site: &'a Site, unreplicated_emails: &'a [Range<usize>]) -> Self {
-        let unreplicated_emails = if site.durability == Durability::OneReplica { &[] } else { unreplicated_emails };
+        let unreplicated_emails = if site.durability.loses_nothing() { &[] } else { unreplicated_emails };
         Self { site, unreplicated_emails, violations: BTreeMap::new(), lost_count: 0, doubled_count: 0 }
     }
 
@@ -75,7 +75,7 @@ impl<'a> Checker<'a> {
         for (intent, result) in intents.iter().zip(results) {
             self.check_intent(intent, result);
         }
-        if self.site.durability == Durability::OneReplica {
+        if self.site.durability.loses_nothing() {
             self.check_no_alarm(long_work);
         }
         let Self { lost_count, doubled_count, violations, .. } = self;
@@ -133,8 +133,7 @@ impl<'a> Checker<'a> {
             // The caller reads its clock a little after the write.
             (loss["since"].as_i64().unwrap()..loss["until"].as_i64().unwrap() + 1_000).contains(&acknowledged_at)
         };
-        self.site.durability != Durability::OneReplica
-            && self.site.log_events("store_went_back").iter().any(includes_it)
+        !self.site.durability.loses_nothing() && self.site.log_events("store_went_back").iter().any(includes_it)
     }
 
     fn was_sent_without_replica(&self, name: &str) -> bool {
@@ -154,7 +153,7 @@ impl<'a> Checker<'a> {
             (_, Some("accepted")) => !copies.is_empty(),
             (Kind::Marketing | Kind::Trigger, Some("unknown")) => true,
             (Kind::Trigger, Some("failed")) => {
-                record["error"]["code"] == "restored" && self.site.durability != Durability::OneReplica
+                record["error"]["code"] == "restored" && !self.site.durability.loses_nothing()
             }
             _ => false,
         };

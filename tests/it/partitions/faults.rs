@@ -1,15 +1,16 @@
-//! Cuts and heals links, in an order and for times that a seed chooses.
+//! Cuts links, kills servers and fills their memory, in an order and for times that a seed chooses.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use belfry_test_support::rng::SplitMix64;
 use belfry_test_support::wait::{wait_elapsed, wait_until};
+use serde_json::json;
 
-use super::callers::email;
+use super::callers::{address, email, scheduled_email};
 use super::network::{Cut, Host};
-use super::redis::Topology;
-use super::site::{Durability, NODE_COUNT, Site};
+use super::redis::{Server, Topology};
+use super::site::{NODE_COUNT, Node, Site};
 
 /// How long a primary may acknowledge writes after it was cut off: its `min-replicas-max-lag` or `cluster-node-timeout`,
 /// and the time until it checks that.
@@ -29,6 +30,13 @@ enum Fault {
     IsolatedNode,
     /// `SENTINEL FAILOVER`, with nothing else done to prepare for it.
     PlannedFailover,
+    /// Each server and sentinel is on one of two sides. Each node is on a side too, or reaches both.
+    AnySplit,
+    /// A primary is cut off from one of its replicas, and is then killed.
+    CutLinkAndCrash,
+    /// Every server, sentinel and node is killed and started again.
+    RestartOfEverything,
+    FullMemory,
 }
 
 pub struct Faults<'a> {
@@ -47,8 +55,10 @@ impl<'a> Faults<'a> {
     /// Causes every kind of fault once.
     pub fn run_round(&mut self) {
         let mut faults = vec![Fault::Split, Fault::IsolatedPrimary, Fault::IsolatedReplica, Fault::IsolatedNode];
-        if self.site.redis.topology == Topology::Sentinel && self.site.durability == Durability::OneReplica {
-            faults.push(Fault::PlannedFailover);
+        if self.site.durability.loses_nothing() {
+            faults.extend([Fault::AnySplit; 3]);
+            faults.extend([Fault::CutLinkAndCrash, Fault::RestartOfEverything, Fault::FullMemory]);
+            faults.extend((self.site.redis.topology == Topology::Sentinel).then_some(Fault::PlannedFailover));
         }
         while !faults.is_empty() {
             let fault = faults.swap_remove(self.choose(faults.len()));
@@ -74,17 +84,27 @@ impl<'a> Faults<'a> {
         let primary = primaries[if self.rng.chance(60) { 0 } else { self.choose(primaries.len()) }];
         let node = self.choose(NODE_COUNT);
         let other_node = (node + 1) % NODE_COUNT;
-        let mut others: Vec<Host> = redis.servers.iter().map(|server| server.host.clone()).collect();
+        let isolate = |server| {
+            let (zone, rest) = redis.zone_and_rest(server);
+            Cut::between(&zone, &rest)
+        };
         // A write is replicated just after it is acknowledged, so the period begins a little before the cut.
         let first_email = self.site.sink.total_received().saturating_sub(2);
         let cut = match fault {
             Fault::Split => self.site.split(primary, node),
-            Fault::IsolatedPrimary => Cut::between(&[others.remove(primary)], &others),
+            Fault::IsolatedPrimary => isolate(primary),
             Fault::IsolatedReplica => {
-                let replicas = Vec::from_iter((0..others.len()).filter(|index| !primaries.contains(index)));
-                Cut::between(&[others.remove(replicas[self.choose(replicas.len())])], &others)
+                let replicas = redis.replicas_of(primary);
+                isolate(replicas[self.choose(replicas.len())])
             }
-            Fault::IsolatedNode => Cut::between(&[nodes[node].host.clone()], &others),
+            Fault::IsolatedNode => {
+                let hosts = Vec::from_iter(redis.processes().map(|process| process.host.clone()));
+                Cut::between(&[nodes[node].host.clone()], &hosts)
+            }
+            Fault::AnySplit => return self.split_anywhere(),
+            Fault::CutLinkAndCrash => return self.cut_link_and_crash(primary),
+            Fault::RestartOfEverything => return self.restart_everything(),
+            Fault::FullMemory => return self.fill_memory(node),
             Fault::PlannedFailover => {
                 redis.request_failover();
                 return redis.wait_for_failover(primary);
@@ -99,6 +119,62 @@ impl<'a> Faults<'a> {
         self.require_sending(other_node);
         println!("{}: healed", jiff::Timestamp::now());
         cut.heal();
+    }
+
+    fn split_anywhere(&mut self) {
+        let mut sides: [Vec<Host>; 2] = Default::default();
+        for process in self.site.redis.processes() {
+            sides[self.choose(2)].push(process.host.clone());
+        }
+        for node in &self.site.nodes {
+            if let Some(side) = sides.get_mut(self.choose(3)) {
+                side.push(node.host.clone());
+            }
+        }
+        println!("{:?}", sides.each_ref().map(|side| Vec::from_iter(side.iter().map(|host| host.address))));
+        let cut = Cut::between(&sides[0], &sides[1]);
+        self.wait_seconds(8..14);
+        cut.heal();
+    }
+
+    fn cut_link_and_crash(&mut self, primary: usize) {
+        let redis = &self.site.redis;
+        let replicas = redis.replicas_of(primary);
+        let hosts = [primary, replicas[self.choose(replicas.len())]].map(|index| redis.servers[index].host.clone());
+        let cut = Cut::between(&hosts[..1], &hosts[1..]);
+        self.wait_seconds(4..8);
+        redis.servers[primary].kill();
+        redis.wait_for_failover(primary);
+        cut.heal();
+        redis.servers[primary].restart();
+    }
+
+    fn restart_everything(&self) {
+        let Site { redis, nodes, .. } = self.site;
+        redis.processes().for_each(Server::kill);
+        nodes.iter().for_each(Node::kill);
+        redis.processes().for_each(Server::restart);
+        nodes.iter().for_each(Node::start_again);
+    }
+
+    /// Fails unless a message can still be stopped.
+    fn fill_memory(&mut self, node: usize) {
+        let site = self.site;
+        let name = format!("stopped-{}", self.rng.next_u64());
+        let id = site.post(node, "/v1/notifications", &name, &scheduled_email(&name, "marketing", 3_600))["id"].clone();
+        let set_limit = |bytes| {
+            for server in &site.redis.servers {
+                server.query::<String>(&["CONFIG", "SET", "maxmemory", bytes]).unwrap();
+            }
+        };
+        set_limit("1");
+        let opt_out = json!({"channel": "email", "address": address(&name), "kind": "unsubscribe"});
+        site.post(node, "/v1/suppressions", &name, &opt_out);
+        let cancel_path = format!("/v1/notifications/{}/cancel", id.as_str().unwrap());
+        site.post(node, &cancel_path, &name, &json!({}));
+        assert_eq!(site.get(cancel_path.trim_end_matches("/cancel")).unwrap()["state"], "cancelled");
+        self.wait_seconds(2..5);
+        set_limit("0");
     }
 
     /// Fails unless the node accepts and sends new emails while the fault lasts.

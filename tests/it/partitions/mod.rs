@@ -32,6 +32,16 @@ fn run_with_random_faults(topology: Topology, durability: Durability, default_se
 }
 
 #[test]
+fn random_faults_under_sentinel_with_default_settings() {
+    run_with_random_faults(Topology::Sentinel, Durability::Default, 7);
+}
+
+#[test]
+fn random_faults_in_a_cluster_with_default_settings() {
+    run_with_random_faults(CLUSTER, Durability::Default, 8);
+}
+
+#[test]
 fn random_faults_under_sentinel_with_one_replica() {
     run_with_random_faults(Topology::Sentinel, Durability::OneReplica, 1);
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::process::Command;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use belfry_test_support::programs::stdout_of;
@@ -17,11 +18,13 @@ use super::network::{Host, Network};
 const DOWN_AFTER_MS: u32 = 3_000;
 /// A sentinel that was starved of CPU time does nothing for 30 seconds.
 const TIMEOUT: Duration = Duration::from_secs(90);
+/// A killed server keeps what it has written to the file, so it needs no `fsync`.
+const APPEND_ONLY_SETTINGS: &str = "appendonly yes\nappendfsync no";
 const CLUSTER_PRIMARY_COUNT: usize = 3;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Topology {
-    /// A primary and two replicas, each with a sentinel on its host.
+    /// A primary, two replicas and three sentinels.
     Sentinel,
     Cluster {
         replicas_per_primary: usize,
@@ -30,21 +33,21 @@ pub enum Topology {
 
 pub struct Server {
     pub host: Host,
-    process: RedisServer,
+    process: Mutex<RedisServer>,
 }
 
 impl Server {
     fn start(host: Host, options: RedisOptions) -> Self {
         let process = host.run(|| RedisServer::start(options.with_config_line("bind 0.0.0.0")));
-        Self { host, process }
+        Self { host, process: process.into() }
     }
 
     pub fn address(&self) -> String {
-        format!("{}:{}", self.host.address, self.process.port())
+        format!("{}:{}", self.host.address, self.process.lock().unwrap().port())
     }
 
     pub fn query<T: FromRedisValue + Send>(&self, args: &[&str]) -> Option<T> {
-        self.host.run(|| self.process.try_query(args).ok())
+        self.host.run(|| self.process.lock().unwrap().try_query(args).ok())
     }
 
     fn replication_info(&self) -> String {
@@ -55,12 +58,12 @@ impl Server {
         self.replication_info().contains("role:master")
     }
 
-    pub fn kill(&mut self) {
-        self.process.kill();
+    pub fn kill(&self) {
+        self.process.lock().unwrap().kill();
     }
 
-    pub fn restart(&mut self) {
-        self.host.run(|| self.process.restart());
+    pub fn restart(&self) {
+        self.host.run(|| self.process.lock().unwrap().restart());
     }
 }
 
@@ -73,7 +76,7 @@ pub struct Redis {
 impl Redis {
     /// Every server gets the configuration lines in `settings`.
     pub fn start(network: &mut Network, topology: Topology, settings: &str) -> Self {
-        let options = RedisOptions::default().with_config_line(settings);
+        let options = RedisOptions::default().with_config_line(APPEND_ONLY_SETTINGS).with_config_line(settings);
         let mut redis = Self { topology, servers: Vec::new(), sentinels: Vec::new() };
         match topology {
             Topology::Sentinel => redis.start_with_sentinels(network, &options),
@@ -86,8 +89,10 @@ impl Redis {
     fn start_with_sentinels(&mut self, network: &mut Network, options: &RedisOptions) {
         self.servers.push(Server::start(network.add_host(), options.clone()));
         let primary = self.servers[0].address().replace(':', " ");
-        for _ in 0..2 {
-            let options = options.clone().with_config_line(&format!("replicaof {primary}"));
+        // Sentinel prefers the lower priority, even to a replica that has more writes.
+        for priority in [50, 10] {
+            let settings = format!("replicaof {primary}\nreplica-priority {priority}");
+            let options = options.clone().with_config_line(&settings);
             self.servers.push(Server::start(network.add_host(), options));
         }
         // Otherwise the sentinels find the replicas only ten seconds later.
@@ -99,7 +104,7 @@ impl Redis {
             format!("sentinel failover-timeout {MASTER_NAME} {DOWN_AFTER_MS}"),
         ];
         let options = RedisOptions { program: "redis-sentinel".into(), config_lines, ..RedisOptions::default() };
-        self.sentinels.extend(self.servers.iter().map(|server| Server::start(server.host.clone(), options.clone())));
+        self.sentinels.extend((0..3).map(|_| Server::start(network.add_host(), options.clone())));
     }
 
     fn start_cluster(&mut self, network: &mut Network, options: RedisOptions, replicas_per_primary: usize) {
@@ -114,6 +119,26 @@ impl Redis {
         create.args(["--cluster", "create"]).args(self.servers.iter().map(Server::address));
         create.args(["--cluster-replicas", &replicas_per_primary.to_string(), "--cluster-yes"]);
         self.servers[0].host.run(|| stdout_of(&mut create));
+    }
+
+    /// Returns the servers, and then the sentinels.
+    pub fn processes(&self) -> impl Iterator<Item = &Server> {
+        self.servers.iter().chain(&self.sentinels)
+    }
+
+    /// Returns the hosts of one server and of the sentinel in its zone, and then all the other hosts.
+    pub fn zone_and_rest(&self, server: usize) -> (Vec<Host>, Vec<Host>) {
+        let (mut zone, mut rest) = (Vec::new(), Vec::new());
+        for (index, process) in self.servers.iter().enumerate().chain(self.sentinels.iter().enumerate()) {
+            if index == server { &mut zone } else { &mut rest }.push(process.host.clone());
+        }
+        (zone, rest)
+    }
+
+    /// Returns the indexes of a primary's replicas.
+    pub fn replicas_of(&self, primary: usize) -> Vec<usize> {
+        let line = format!("master_host:{}\r", self.servers[primary].host.address);
+        Vec::from_iter((0..self.servers.len()).filter(|index| self.servers[*index].replication_info().contains(&line)))
     }
 
     pub fn url(&self) -> String {

@@ -25,8 +25,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Makes a primary without a replica refuse writes, as `docs/redis.md` recommends.
 const MIN_REPLICAS_SETTINGS: &str = "min-replicas-to-write 1\nmin-replicas-max-lag 2";
 
-const NODE_CONFIG: &str =
-    "[log]\nformat = 'json'\n[alerts]\ninterval = '1s'\nto.ops = { provider = 'main', address = 'ops@example.com' }\n";
+const NODE_CONFIG: &str = "[providers.bell]\nkind = 'inbox'\n[channels.inbox]\nproviders = ['bell']\n\
+    [log]\nformat = 'json'\n[alerts]\ninterval = '1s'\nto.ops = { provider = 'main', address = 'ops@example.com' }\n";
 const WORKFLOW: &str = r#"
 class = "marketing"
 steps = [{ name = "wait", delay = "2s" }, { name = "offer", send = { channels = ["email"], template = "offer" } }]
@@ -35,10 +35,18 @@ const TEMPLATE_META: &str = "description = \"An offer.\"\nchannels = [\"email\",
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
+    /// No durability is set, and there is no history.
+    Default,
     OneReplica,
     Ack,
     /// `ack`, with [`MIN_REPLICAS_SETTINGS`].
     BoundedAck,
+}
+
+impl Durability {
+    pub const fn loses_nothing(self) -> bool {
+        matches!(self, Self::Default | Self::OneReplica)
+    }
 }
 
 fn program() -> PathBuf {
@@ -81,10 +89,20 @@ impl Node {
         fs::write(path, config.replace(old, new)).unwrap();
     }
 
-    pub fn restart(self) -> Self {
-        let Self { server, host, directory } = self;
-        server.into_inner().unwrap().kill();
-        Self { server: host.run(|| directory.start_program(&program(), &["--output", "json"])).into(), host, directory }
+    pub fn kill(&self) {
+        let mut server = self.server.lock().unwrap();
+        server.signal(Signal::KILL);
+        server.wait_for_exit(TIMEOUT);
+    }
+
+    pub fn start_again(&self) {
+        let server = self.host.run(|| self.directory.start_program(&program(), &["--output", "json"]));
+        *self.server.lock().unwrap() = server;
+    }
+
+    pub fn restart(&self) {
+        self.kill();
+        self.start_again();
     }
 
     /// Starts the program under test beside this node's, and stops that one once the new one is ready.
@@ -135,13 +153,14 @@ impl Site {
         let database_host = network.add_host();
         let access = [("pg_hba.conf", "host all postgres all trust\n")];
         let postgres = database_host.run(|| PostgresServer::start_with("listen_addresses = '*'", &access));
-        let store_config = format!(
-            "[store]\nkind = 'redis'\n[store.redis]\nurl = '{}'\ndurability = '{}'\n\
-             [history]\nurl = '{}'\nrecords = true\n[encryption]\nkeys_file = 'keys'\n",
-            redis.url(),
-            if durability == Durability::OneReplica { "replicas:1" } else { "ack" },
-            postgres.url().replace("127.0.0.1", &database_host.address.to_string()),
-        );
+        let mut store_config = format!("[store]\nkind = 'redis'\n[store.redis]\nurl = '{}'\n", redis.url());
+        if durability != Durability::Default {
+            store_config += &format!(
+                "durability = '{}'\n[history]\nurl = '{}'\nrecords = true\n[encryption]\nkeys_file = 'keys'\n",
+                if durability == Durability::OneReplica { "replicas:1" } else { "ack" },
+                postgres.url().replace("127.0.0.1", &database_host.address.to_string()),
+            );
+        }
         let sink = database_host.run(SmtpSink::start);
         let nodes =
             Vec::from_iter((0..NODE_COUNT).map(|_| Node::start(network.add_host(), program, &store_config, &sink)));
@@ -181,8 +200,8 @@ impl Site {
 
     /// Cuts a primary and a node off from the other Redis servers and the other node.
     pub fn split(&self, primary: usize, node: usize) -> Cut {
-        let mut others = Vec::from_iter(self.redis.servers.iter().map(|server| server.host.clone()));
-        let isolated = [others.remove(primary), self.nodes[node].host.clone()];
+        let (mut isolated, mut others) = self.redis.zone_and_rest(primary);
+        isolated.push(self.nodes[node].host.clone());
         others.push(self.nodes[(node + 1) % NODE_COUNT].host.clone());
         Cut::between(&isolated, &others)
     }
