@@ -4,7 +4,6 @@ image:
 redis:
   url: redis+sentinel://sentinel-0.redis:26379,sentinel-1.redis:26379,sentinel-2.redis:26379/main
   # Run Redis with a primary and two replicas. With one, a missing server stops all writes.
-  durability: replicas:1
 history:
   url: postgres://belfry@postgres.databases/belfry?sslmode=require
   records: true

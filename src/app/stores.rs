@@ -490,6 +490,12 @@ fn client_settings(config: &RedisConfig) -> anyhow::Result<RedisClientSettings> 
 
 fn describe_durability(durability: Durability) -> String {
     match durability {
+        Durability::Auto => {
+            "Every response waits until Redis has the write in memory, and for any replicas that are in sync. Under \
+             Sentinel or on a Cluster, one failure or split then loses no acknowledged write. If a server without a \
+             replica crashes, it loses what was not on disk (about one second of writes with appendfsync everysec)."
+                .into()
+        }
         Durability::Ack => {
             "Every response waits until Redis has the write in memory, but not for its disk or a replica: if a \
              server crashes, writes that were neither persisted nor replicated are lost (about one second of writes \
@@ -500,8 +506,8 @@ fn describe_durability(durability: Durability) -> String {
             "Every response waits for Redis to write to disk: a server crash loses no acknowledged writes.".into()
         }
         Durability::Replicas(count) => format!(
-            "Every response waits for {count} of the Redis replicas: no acknowledged writes are lost as long as \
-             one of them takes over."
+            "Every response waits for at least {count} of the Redis replicas. Under Sentinel or on a Cluster, one \
+             failure or split loses no acknowledged write."
         ),
     }
 }

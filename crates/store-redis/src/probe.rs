@@ -254,7 +254,7 @@ impl RedisStore {
         }
         let mut write_counts = Vec::new();
         for (shard, [sequence, write_count]) in shards.iter().zip(replies::into_rows::<2>(sequences)?) {
-            self.shards[usize::from(*shard)].observe_sequence(replies::parse_i64(&sequence)?.unsigned_abs());
+            self.observe_sequence(*shard, replies::parse_i64(&sequence)?.unsigned_abs(), WaitFor::Executed);
             write_counts.push(replies::parse_i64(&write_count)?);
         }
         let read_at = replies::parse_i64(&read_at)?;

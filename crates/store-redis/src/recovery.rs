@@ -124,9 +124,7 @@ impl RedisStore {
         let known_era = known_era.as_deref().map(|known_era| known_era.trim_end_matches(UNVERIFIED_ERA_SUFFIX));
         let mut fork = inspection.fork_from(known_era.unwrap_or_default());
         fork.at = lost_accepts.iter().fold(fork.at, |since, (accepted_at, _)| since.min(*accepted_at));
-        // With replicas, no caller has relied on the other writes, and this node has just replayed its own.
-        let acknowledged =
-            if self.client.waits_for_replicas() { shard_state.durable_sequence() } else { seen_sequence };
+        let acknowledged = shard_state.durable_sequence();
         if inspection.sequence * 100 < acknowledged {
             // A shard whose sequence has restarted has lost everything, however old.
             fork.at = UnixMs(0);
@@ -215,7 +213,7 @@ impl RedisStore {
         let _guard = shard_state.recovery_lock.lock().await;
         if shard_state.era().is_none() {
             let inspection = self.inspect_shard(shard).await?;
-            shard_state.observe_sequence(inspection.sequence);
+            self.observe_sequence(shard, inspection.sequence, WaitFor::Executed);
             // The last comparison with Postgres could not reach this shard.
             self.loss_gate.suspect_loss();
             if inspection.previous_run_id == inspection.run_id {

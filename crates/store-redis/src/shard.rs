@@ -91,7 +91,7 @@ pub const UNVERIFIED_ERA_SUFFIX: &str = "!";
 pub struct Shard {
     /// The highest sequence number seen in any reply.
     sequence: AtomicU64,
-    /// The highest sequence number in the reply to a durable call.
+    /// The highest sequence number of a write that may have been acknowledged.
     durable_sequence: AtomicU64,
     /// The shard's last known era (an id that changes with each failover recovery); `None` before its first use.
     era: Mutex<Option<Arc<str>>>,

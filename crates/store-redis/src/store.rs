@@ -371,11 +371,18 @@ impl RedisStore {
             return Err(corrupt("a script reply"));
         }
         let sequence = u64::try_from(replies::parse_i64(&reply.remove(0))?).unwrap_or(0);
-        self.shards[usize::from(shard)].observe_sequence(sequence);
-        if wait_for == WaitFor::Durable {
-            self.shards[usize::from(shard)].observe_durable_sequence(sequence);
-        }
+        self.observe_sequence(shard, sequence, wait_for);
         Ok(reply)
+    }
+
+    /// Records a shard's sequence number. While calls wait for replicas, no caller relies on a write that has not, and
+    /// this node replays its own. Otherwise any write that it sees may have been acknowledged, also by another node.
+    pub(super) fn observe_sequence(&self, shard: u16, sequence: u64, wait_for: WaitFor) {
+        let shard = &self.shards[usize::from(shard)];
+        shard.observe_sequence(sequence);
+        if wait_for == WaitFor::Durable || !self.client.waits_for_replicas() {
+            shard.observe_durable_sequence(sequence);
+        }
     }
 
     /// Prepends the keys and arguments that `one_shard.lua` expects.

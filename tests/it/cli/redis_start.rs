@@ -188,7 +188,7 @@ fn cli_commands_do_not_initialize_an_empty_redis() {
     let read_log = || std::fs::read_to_string(folder.path().join("log")).unwrap_or_default();
     wait_until("the node has started", TIMEOUT, || read_log().contains("\"started\"").then_some(()));
     let line = read_log().lines().find(|line| line.contains("\"started\"")).unwrap().to_owned();
-    for expected_field in [&format!("\"store_at\":\"{}\"", redis.address())[..], "\"durability\":\"ack\""] {
+    for expected_field in [&format!("\"store_at\":\"{}\"", redis.address())[..], "\"durability\":\"auto\""] {
         assert!(line.contains(expected_field), "{expected_field} in {line}");
     }
     std::fs::write(folder.path().join("belfry.toml"), redis.store_config()).unwrap();

@@ -81,7 +81,7 @@ const INVALID_CONFIGS: &[(&str, &[&str])] = &[
     ("[store.redis]\npassword = \"p\"\n", &["store.redis.password: secrets must not be stored"]),
     ("[store.redis]\nuser = \"u\"\npassword_file = \"/nowhere\"\n", &["store.redis.password_file: /nowhere cannot be"]),
     ("[store.redis]\nca_file = \"/dev/null\"\n", &["store.redis.ca_file: /dev/null"]),
-    ("[store.redis]\ndurability = \"disk\"\n", &["store.redis.durability: expected \"ack\", \"fsync\" or"]),
+    ("[store.redis]\ndurability = \"disk\"\n", &["store.redis.durability: expected \"auto\", \"ack\", \"fsync\" or"]),
     (
         "[store.redis]\nshards = 0\nprefix = \"Our Shop\"\n",
         &["store.redis.shards: expected a whole number from 1 to 256", "store.redis.prefix: expected 1 to 32"],

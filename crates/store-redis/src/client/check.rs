@@ -90,9 +90,12 @@ async fn check_node(
     }
     // The server may have been reconfigured since the connection was opened.
     node.reset_durability_method();
-    if let Err(error) = node.wait_durable(&hash_tag, deadline).await {
-        let lacks_replicas =
-            error == RedisErrorKind::NotDurable && matches!(servers.settings.durability, Durability::Replicas(_));
+    let wait = async {
+        servers.ensure_surveyed(node, deadline).await?;
+        node.wait_durable(&hash_tag, deadline).await
+    };
+    if let Err(error) = wait.await {
+        let lacks_replicas = error == RedisErrorKind::NotDurable && servers.settings.durability != Durability::Fsync;
         let error = if lacks_replicas { RedisErrorKind::LacksReplicas } else { error };
         findings.push(new_finding("durability", error.to_string()));
     }

@@ -1,10 +1,10 @@
-//! Discovers a Cluster's slot assignment, using `CLUSTER SLOTS`, which every Redis version supports.
+//! Discovers a Cluster's slot assignment from `CLUSTER SLOTS`, and the state of its replicas from `CLUSTER NODES`.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use redis::Value;
 use tokio::time::Instant;
 
@@ -12,6 +12,7 @@ use super::errors::RedisErrorKind;
 use super::node::RedisNode;
 use super::settings::Address;
 use super::slot::SLOT_COUNT;
+use super::survey::{MAX_SILENCE_MS, Reports, Sighting};
 use super::topology::{Primaries, ServerMap, UNASSIGNED_SLOT};
 
 /// Timeout for querying one server.
@@ -111,9 +112,87 @@ fn parse_range(entry: &Value, queried_address: &Address) -> Option<SlotRange> {
     (first <= last && last < SLOT_COUNT).then_some(SlotRange { first, last, primary: Address { host, port } })
 }
 
+/// Asks every primary what it sees of the replicas of `primary`.
+///
+/// # Errors
+/// `primary` itself does not answer.
+pub(super) async fn report_replicas(
+    servers: &ServerMap,
+    primary: &RedisNode,
+    deadline: Instant,
+) -> Result<Reports, RedisErrorKind> {
+    let deadline = deadline.min(Instant::now() + QUERY_TIMEOUT);
+    let read_view = async |node: &RedisNode| {
+        let members = node.query(redis::cmd("CLUSTER").arg("NODES").to_owned(), deadline).await?;
+        let time = node.query(redis::cmd("TIME"), deadline).await?;
+        let (members, (seconds, micros)): (String, (i64, i64)) =
+            redis::from_redis_value(Value::Array(vec![members, time])).map_err(|_| RedisErrorKind::NoServer)?;
+        let now_ms = seconds * 1_000 + micros / 1_000;
+        Ok::<_, RedisErrorKind>(Vec::from_iter(members.lines().filter_map(|line| Member::parse(line, now_ms))))
+    };
+    let mut others = servers.snapshot().nodes;
+    others.retain(|node| node.server.address != primary.server.address);
+    let (own_view, other_views) = join(read_view(primary), join_all(others.iter().map(|node| read_view(node)))).await;
+    let own_view = own_view?;
+    let id = own_view.iter().find(|member| member.is_observer).ok_or(RedisErrorKind::NoServer)?.id.clone();
+    let observer_count = own_view.iter().filter(|member| member.has_slots).count();
+    let mut views = Vec::from_iter(other_views.into_iter().flatten().chain([own_view]));
+    views.retain(|view| view.iter().any(|member| member.id == id && member.primary_id.is_none()));
+    let answer_count = views.len();
+    let replicas = views.into_iter().flatten().filter(|member| member.primary_id.as_ref() == Some(&id));
+    Ok(Reports { observer_count, answer_count, sightings: replicas.map(|member| member.sighting).collect() })
+}
+
+/// One line of the reply to `CLUSTER NODES`.
+struct Member {
+    id: String,
+    primary_id: Option<String>,
+    /// Whether this is the server that was asked.
+    is_observer: bool,
+    has_slots: bool,
+    sighting: Sighting,
+}
+
+impl Member {
+    /// `now_ms` is the time on the server that was asked.
+    fn parse(line: &str, now_ms: i64) -> Option<Self> {
+        let fields = Vec::from_iter(line.split(' '));
+        let [id, address, flags, primary_id, ping_sent_at, _, _, link, slots @ ..] = fields.as_slice() else {
+            return None;
+        };
+        let has_flag = |name| flags.split(',').any(|flag| flag == name);
+        let (host, port) = address.split('@').next()?.rsplit_once(':')?;
+        // Zero means that no ping is unanswered.
+        let is_silent = (1..now_ms - MAX_SILENCE_MS).contains(&ping_sent_at.parse().ok()?);
+        Some(Self {
+            id: (*id).to_owned(),
+            primary_id: (*primary_id != "-").then(|| (*primary_id).to_owned()),
+            is_observer: has_flag("myself"),
+            has_slots: !slots.is_empty(),
+            sighting: Sighting {
+                address: Address { host: host.to_owned(), port: port.parse().ok()? },
+                is_reachable: *link == "connected" && !is_silent && !has_flag("fail") && !has_flag("fail?"),
+                can_be_promoted: !has_flag("nofailover"),
+            },
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_replica_is_unreachable_if_it_is_flagged_disconnected_or_silent() {
+        let is_reachable = |flags, ping_sent_at, link| {
+            let line = format!("b2 10.0.0.2:6379@16379,redis-2 {flags} a1 {ping_sent_at} 5000 3 {link}");
+            Member::parse(&line, 10_000).unwrap().sighting.is_reachable
+        };
+        assert!(is_reachable("slave", 0, "connected") && is_reachable("slave", 9_000, "connected"));
+        assert!(!is_reachable("slave", 7_000, "connected"));
+        assert!(!is_reachable("slave", 0, "disconnected"));
+        assert!(!is_reachable("slave,fail?", 0, "connected"));
+    }
 
     #[test]
     fn a_replaced_primary_is_outvoted() {

@@ -68,6 +68,7 @@ pub const REQUIRED_COMMANDS: &[(&str, usize)] = &[
 const OTHER_COMMANDS: &[&str] = &[
     "AUTH",
     "CLUSTER",
+    "CLUSTER|NODES",
     "CLUSTER|SLOTS",
     "COMMAND",
     "COMMAND|INFO",
@@ -82,6 +83,9 @@ const OTHER_COMMANDS: &[&str] = &[
     "SELECT",
     "SENTINEL",
     "SENTINEL|MASTER",
+    "SENTINEL|MYID",
+    "SENTINEL|REPLICAS",
+    "SENTINEL|SENTINELS",
     "TYPE",
     "WAIT",
     "WAITAOF",

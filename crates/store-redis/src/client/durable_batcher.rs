@@ -16,17 +16,14 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::dial::check_reply;
 use super::errors::RedisErrorKind;
 use super::node::{DurabilityMethod, LazyConnection, ServerContext};
-use super::sentinel;
 
 /// Maximum number of calls queued for a batch. Further callers wait to enqueue.
 const QUEUE_CAPACITY: usize = 1_024;
 const MAX_BATCH_SIZE: usize = 128;
-/// A batch's timeout is its durability wait plus this margin.
-const TIMEOUT_MARGIN: Duration = Duration::from_millis(200);
-/// How much longer a batch waits for the [other replicas](super::replicas::ReplicaStatus::expected_count).
-const OTHER_REPLICAS_TIMEOUT: Duration = Duration::from_millis(50);
-/// Expiry of the marker key.
-const MARKER_TTL: Duration = Duration::from_secs(60);
+/// Longer than any wait for durability, and shorter than a call's timeout.
+const BATCH_TIMEOUT: Duration = Duration::from_millis(1_350);
+/// Writes the marker, also on a full server, where what stops sending must still become durable.
+const MARKER_SCRIPT: &str = "#!lua flags=allow-oom\nreturn redis.call('SET', KEYS[1], 1, 'PX', 60000)";
 
 /// Batching parameters for one durability method.
 struct BatchTuning {
@@ -41,7 +38,12 @@ struct BatchTuning {
 impl DurabilityMethod {
     const fn batch_tuning(self) -> BatchTuning {
         match self {
-            Self::Implicit | Self::Replicas(_) => BatchTuning {
+            Self::OptionalReplicas => BatchTuning {
+                connection_count: 2,
+                min_start_interval: Duration::ZERO,
+                wait_timeout: Duration::from_millis(50),
+            },
+            Self::Implicit | Self::Replicas => BatchTuning {
                 connection_count: 2,
                 min_start_interval: Duration::ZERO,
                 wait_timeout: Duration::from_millis(500),
@@ -170,36 +172,23 @@ async fn run_batch(
     batch: Vec<DurableRequest>,
     method: DurabilityMethod,
 ) -> usize {
-    let wait_timeout = method.batch_tuning().wait_timeout;
     let started_at = Instant::now();
-    let deadline = started_at + wait_timeout + TIMEOUT_MARGIN;
+    let deadline = started_at + BATCH_TIMEOUT;
+    let replica_count = server.required_replicas();
     let hash_tag = batch.first().map(|request| request.hash_tag.clone()).unwrap_or_default();
     let mut batch = batch;
     let has_commands: Vec<bool> = batch.iter().map(|request| request.command.is_some()).collect();
     let mut commands: Vec<Cmd> = batch.iter_mut().filter_map(|request| request.command.take()).collect();
     commands.push(marker_command(&server.prefix, &hash_tag));
-    commands.push(wait_command(method, wait_timeout));
-    let expected_count = match method {
-        DurabilityMethod::Replicas(required) => {
-            Some(server.replicas.expected_count()).filter(|count| *count > required)
-        }
-        DurabilityMethod::Implicit | DurabilityMethod::Disk => None,
-    };
-    commands
-        .extend(expected_count.map(|count| wait_command(DurabilityMethod::Replicas(count), OTHER_REPLICAS_TIMEOUT)));
+    commands.push(wait_command(method, replica_count));
     let replies = connections[connection_index].query_pipeline(&server, commands, deadline).await;
     match replies {
         Err(error) => batch.into_iter().for_each(|request| send_reply(request, Err(error.clone()))),
         Ok(mut replies) => {
-            let second_wait = expected_count.and_then(|count| Some((count, replies.pop()?)));
-            let mut durability_result = check_durable(replies.pop(), replies.pop(), method);
-            if let (DurabilityMethod::Replicas(_), Ok(()) | Err(RedisErrorKind::NotDurable)) =
-                (method, &durability_result)
+            let durability_result = check_durable(replies.pop(), replies.pop(), method, replica_count);
+            if let (DurabilityMethod::Replicas, Ok(()) | Err(RedisErrorKind::NotDurable)) = (method, &durability_result)
             {
                 server.replicas.record_wait(started_at, durability_result.is_ok());
-            }
-            if let (Some((expected_count, reply)), Ok(())) = (second_wait, &durability_result) {
-                durability_result = check_no_failover(&server, expected_count, reply).await;
             }
             let mut command_replies = replies.into_iter();
             for (request, has_command) in batch.into_iter().zip(has_commands) {
@@ -215,22 +204,6 @@ async fn run_batch(
     connection_index
 }
 
-/// Fails if a replica lacks the batch and may be the next primary.
-async fn check_no_failover(
-    server: &ServerContext,
-    expected_count: u8,
-    wait_reply: Value,
-) -> Result<(), RedisErrorKind> {
-    let Value::Int(ack_count) = check_reply(wait_reply)? else { return Err(RedisErrorKind::NotDurable) };
-    if ack_count < expected_count.into() {
-        if sentinel::is_being_replaced(server).await {
-            return Err(RedisErrorKind::NotPrimary);
-        }
-        server.replicas.set_expected_count(ack_count.try_into().unwrap_or(0));
-    }
-    Ok(())
-}
-
 fn send_reply(request: DurableRequest, result: Result<Value, RedisErrorKind>) {
     // A caller that has given up needs no reply.
     drop(request.reply.send(result));
@@ -239,16 +212,16 @@ fn send_reply(request: DurableRequest, result: Result<Value, RedisErrorKind>) {
 /// Returns a write in the slot of `hash_tag`, so that the following wait covers all earlier commands.
 fn marker_command(prefix: &str, hash_tag: &[u8]) -> Cmd {
     let key = [prefix.as_bytes(), b":{", hash_tag, b"}:waited"].concat();
-    let mut command = redis::cmd("SET");
-    command.arg(key).arg(1).arg("PX").arg(MARKER_TTL.as_millis() as u64);
-    command
+    redis::cmd("EVAL").arg(MARKER_SCRIPT).arg(1).arg(key).to_owned()
 }
 
-fn wait_command(method: DurabilityMethod, timeout: Duration) -> Cmd {
-    let timeout_ms = timeout.as_millis() as u64;
+fn wait_command(method: DurabilityMethod, replica_count: u8) -> Cmd {
+    let timeout_ms = method.batch_tuning().wait_timeout.as_millis() as u64;
     match method {
         DurabilityMethod::Disk => redis::cmd("WAITAOF").arg(1).arg(0).arg(timeout_ms).to_owned(),
-        DurabilityMethod::Replicas(replica_count) => redis::cmd("WAIT").arg(replica_count).arg(timeout_ms).to_owned(),
+        DurabilityMethod::Replicas | DurabilityMethod::OptionalReplicas => {
+            redis::cmd("WAIT").arg(replica_count).arg(timeout_ms).to_owned()
+        }
         DurabilityMethod::Implicit => redis::cmd("PING"),
     }
 }
@@ -258,7 +231,11 @@ fn check_durable(
     wait_reply: Option<Value>,
     marker_reply: Option<Value>,
     method: DurabilityMethod,
+    replica_count: u8,
 ) -> Result<(), RedisErrorKind> {
+    if matches!(method, DurabilityMethod::Implicit | DurabilityMethod::OptionalReplicas) {
+        return Ok(());
+    }
     match check_reply(marker_reply.unwrap_or(Value::Nil)) {
         Ok(_) => {}
         // The marker's slot is migrating. Do not pass the redirect on: the batch's calls in other slots have already
@@ -270,8 +247,7 @@ fn check_durable(
     }
     let wait_reply = check_reply(wait_reply.unwrap_or(Value::Nil))?;
     let is_durable = match (method, wait_reply) {
-        (DurabilityMethod::Implicit, _) => true,
-        (DurabilityMethod::Replicas(required_count), Value::Int(ack_count)) => ack_count >= i64::from(required_count),
+        (DurabilityMethod::Replicas, Value::Int(ack_count)) => ack_count >= i64::from(replica_count),
         (DurabilityMethod::Disk, Value::Array(fsync_counts)) => matches!(fsync_counts.first(), Some(Value::Int(1..))),
         _ => false,
     };

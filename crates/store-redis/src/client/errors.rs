@@ -317,7 +317,9 @@ impl RedisErrorKind {
             Self::Timeout => "timed out; the call may still have been executed",
             Self::NotPrimary => "the server is not a primary; looking for the primary",
             Self::NoServer => "no known server serves this key",
-            Self::LacksReplicas => "the server has fewer replicas than store.redis.durability requires",
+            Self::LacksReplicas => {
+                "a replica that writes must wait for is missing or cut off; see docs/redis.md#partitions"
+            }
             Self::NotDurable => "the record was written, but is not yet as durable as store.redis.durability requires",
             Self::Unsupported(reason) => reason,
             Self::Other(_) => "Redis rejected the call with an unrecognized error",

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use crate::script::Script;
-use node::RedisNode;
+use node::{DurabilityMethod, RedisNode};
 use topology::ServerMap;
 
 mod check;
@@ -35,6 +35,7 @@ mod scripting;
 mod sentinel;
 mod settings;
 mod slot;
+mod survey;
 mod tls;
 mod topology;
 pub mod wakes;
@@ -280,11 +281,26 @@ impl RedisClient {
         })
     }
 
-    /// Whether durable calls wait for replicas. That takes one round trip, whereas waiting for a disk synced every
-    /// second takes up to that second.
+    /// Whether a durable call fails unless replicas confirm it, on any primary. That takes one round trip, whereas
+    /// waiting for a disk synced every second takes up to that second.
     #[must_use]
     pub fn waits_for_replicas(&self) -> bool {
-        matches!(self.servers.settings.durability, Durability::Replicas(_))
+        match (self.servers.settings.durability, &self.servers.settings.target.topology) {
+            (Durability::Replicas(_), _) => true,
+            (Durability::Ack | Durability::Fsync, _) | (Durability::Auto, Topology::Single(_)) => false,
+            (Durability::Auto, _) => self.servers.snapshot().nodes.iter().any(|node| {
+                node.server.replicas.requirement().is_none()
+                    || node.server.replica_method() == DurabilityMethod::Replicas
+            }),
+        }
+    }
+
+    /// Whether one server has both keys.
+    #[must_use]
+    pub fn shares_server(&self, key: &[u8], other_key: &[u8]) -> bool {
+        let primaries = self.servers.snapshot();
+        let nodes = primaries.node_for_key(key).zip(primaries.node_for_key(other_key));
+        nodes.is_some_and(|(node, other_node)| Arc::ptr_eq(&node, &other_node))
     }
 
     /// Whether durable calls wait for the disk.
@@ -315,6 +331,10 @@ impl RedisClient {
         deadline: Instant,
     ) -> Result<Arc<RedisNode>, RedisErrorKind> {
         let node = self.servers.node_for_key(call.first_key(), deadline).await?;
+        if call.wait_for == WaitFor::Durable {
+            let survey_result = self.servers.ensure_surveyed(&node, deadline).await;
+            survey_result.inspect_err(|failure| self.servers.handle_error(failure, &node))?;
+        }
         // Check after resolving the node, so that a server discovered later cannot receive this call.
         match call.generation {
             Some(generation) if generation != self.servers.generation() => {
@@ -376,8 +396,11 @@ impl RedisClient {
     pub async fn wait_durable_at(&self, key: &[u8]) -> Result<(), StoreError> {
         let deadline = Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN;
         let node = self.servers.node_for_key(key, deadline).await?;
-        let result = node.wait_durable(slot::hash_tag(key), deadline).await;
-        result.map_err(|failure| unavailable_at(&node.server.address, &failure))
+        let wait = async {
+            self.servers.ensure_surveyed(&node, deadline).await?;
+            node.wait_durable(slot::hash_tag(key), deadline).await
+        };
+        wait.await.map_err(|failure| unavailable_at(&node.server.address, &failure))
     }
 
     /// Whether the primary that serves `key` is known to have too few replicas.
@@ -432,6 +455,12 @@ impl RedisClient {
         persistence::persistence_risks(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
     }
 
+    /// Whether the primary that serves `key` is known to have no append-only file.
+    pub async fn lacks_append_only_file(&self, key: &[u8]) -> bool {
+        let Some(node) = self.servers.snapshot().node_for_key(key) else { return false };
+        persistence::lacks_append_only_file(&node, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
+    }
+
     /// Describes how the primaries' replication falls short of what a failure needs.
     pub async fn replication_advice(&self) -> Vec<String> {
         persistence::replication_advice(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
@@ -445,15 +474,17 @@ impl RedisClient {
         tasks.join_set.spawn(wakes::listen(self.servers.clone(), on_wake));
     }
 
-    /// Starts tracking the primaries, if the topology allows them to change.
+    /// Starts tracking the primaries, if the topology allows them to change, and their replicas, if writes wait for them.
     fn ensure_topology_watch(&self) {
-        if matches!(self.servers.settings.target.topology, Topology::Single(_)) {
+        let mut tasks = self.tasks.lock();
+        if std::mem::replace(&mut tasks.is_watching_topology, true) {
             return;
         }
-        let mut tasks = self.tasks.lock();
-        if !tasks.is_watching_topology {
-            tasks.is_watching_topology = true;
+        if !matches!(self.servers.settings.target.topology, Topology::Single(_)) {
             tasks.join_set.spawn(self.servers.clone().watch());
+        }
+        if self.servers.settings.follows_replicas() {
+            tasks.join_set.spawn(self.servers.clone().watch_replicas());
         }
     }
 }

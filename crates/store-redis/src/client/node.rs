@@ -26,8 +26,10 @@ const CONFIG_RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub enum DurabilityMethod {
     /// No explicit wait: the server's reply already implies the configured durability.
     Implicit,
-    /// `WAIT` for this many replicas.
-    Replicas(u8),
+    /// `WAIT` for [as many replicas as are required](ServerContext::required_replicas) then.
+    Replicas,
+    /// As `Replicas`, but briefly, and the call succeeds without them.
+    OptionalReplicas,
     /// `WAITAOF` for the server's own disk.
     Disk,
 }
@@ -140,6 +142,21 @@ impl ServerContext {
         [self.prefix.as_bytes(), b":{", hash_tag, b"}:checked"].concat()
     }
 
+    /// Returns how many replicas a durable call waits for.
+    pub(super) fn required_replicas(&self) -> u8 {
+        let minimum = if let Durability::Replicas(minimum) = self.durability { minimum } else { 0 };
+        self.replicas.requirement().map_or(0, |requirement| requirement.count).max(minimum)
+    }
+
+    /// Returns whether and how a durable call waits for replicas.
+    pub(super) fn replica_method(&self) -> DurabilityMethod {
+        match (self.required_replicas(), self.durability, &self.topology) {
+            (0, _, _) => DurabilityMethod::Implicit,
+            (_, Durability::Auto, Topology::Single(_)) => DurabilityMethod::OptionalReplicas,
+            _ => DurabilityMethod::Replicas,
+        }
+    }
+
     async fn connect(&self, deadline: Instant) -> Result<OpenConnection, RedisErrorKind> {
         let connection = self.dialer.connect(&self.address, deadline).await?;
         if matches!(self.topology, Topology::Sentinel { .. }) {
@@ -147,8 +164,7 @@ impl ServerContext {
         }
         self.detect_restart(&connection, deadline).await?;
         let method = match self.durability {
-            Durability::Ack => DurabilityMethod::Implicit,
-            Durability::Replicas(replica_count) => DurabilityMethod::Replicas(replica_count),
+            Durability::Auto | Durability::Ack | Durability::Replicas(_) => self.replica_method(),
             Durability::Fsync => detect_fsync_method(&connection, deadline).await?,
         };
         Ok(OpenConnection { connection: Arc::new(connection), durability_method: method })
@@ -199,12 +215,7 @@ impl ServerContext {
     async fn confirm_primary(&self, connection: &Connection, deadline: Instant) -> Result<(), RedisErrorKind> {
         let reply = connection.query(&redis::cmd("ROLE"), deadline).await?;
         match reply.as_sequence() {
-            Some([Value::BulkString(role), details @ ..]) if role == b"master" => {
-                if let [Value::Int(offset), replicas] = details {
-                    self.replicas.observe_role(*offset, replicas);
-                }
-                Ok(())
-            }
+            Some([Value::BulkString(role), ..]) if role == b"master" => Ok(()),
             _ => Err(RedisErrorKind::NotPrimary),
         }
     }
@@ -274,9 +285,7 @@ impl RedisNode {
             WaitFor::Durable if self.server.replicas.are_lacking() => return Err(RedisErrorKind::LacksReplicas),
             WaitFor::Durable => match self.durability_method(deadline).await? {
                 DurabilityMethod::Implicit => &self.durable_connection,
-                method @ (DurabilityMethod::Replicas(_) | DurabilityMethod::Disk) => {
-                    return self.run_in_batch(call, method, deadline).await;
-                }
+                method => return self.run_in_batch(call, method, deadline).await,
             },
         };
         match self.query_on(connection, call.evalsha_command(), deadline).await {
@@ -309,9 +318,7 @@ impl RedisNode {
     pub async fn wait_durable(&self, hash_tag: &[u8], deadline: Instant) -> Result<(), RedisErrorKind> {
         match self.durability_method(deadline).await? {
             DurabilityMethod::Implicit => Ok(()),
-            method @ (DurabilityMethod::Replicas(_) | DurabilityMethod::Disk) => {
-                self.batcher.run(None, hash_tag, method, deadline).await.map(|_| ())
-            }
+            method => self.batcher.run(None, hash_tag, method, deadline).await.map(|_| ()),
         }
     }
 
@@ -322,8 +329,7 @@ impl RedisNode {
     /// querying it.
     pub async fn durability_method(&self, deadline: Instant) -> Result<DurabilityMethod, RedisErrorKind> {
         match self.server.durability {
-            Durability::Replicas(replica_count) => Ok(DurabilityMethod::Replicas(replica_count)),
-            Durability::Ack => Ok(DurabilityMethod::Implicit),
+            Durability::Auto | Durability::Ack | Durability::Replicas(_) => Ok(self.server.replica_method()),
             Durability::Fsync => {
                 let open_connection = self.durable_connection.get_or_connect(&self.server, deadline).await?;
                 if open_connection.durability_method != DurabilityMethod::Implicit || !self.start_config_check_if_due()

@@ -12,18 +12,23 @@ use super::topology::ServerMap;
 
 const MAX_REPLICA_LAG_SECONDS: u32 = 5;
 const UNBOUNDED_SPLIT_ADVICE: &str = "goes on acknowledging writes if it is cut off, and they are lost when the partition \
-    heals. Give it two replicas, and then either use replicas:1 or set `min-replicas-to-write 1` and \
+    heals. Use the default store.redis.durability, or give it two replicas and set `min-replicas-to-write 1` and \
     `min-replicas-max-lag 2` on every server";
+
+/// Returns false if the server does not reveal it.
+pub(super) async fn lacks_append_only_file(node: &RedisNode, deadline: Instant) -> bool {
+    // Managed servers often forbid `CONFIG`, and an ACL may forbid `INFO`.
+    match node.config_get("appendonly", deadline).await {
+        Some(setting) => setting == "no",
+        None => node.info_field("persistence", "aof_enabled", deadline).await == Ok(Some("0".to_owned())),
+    }
+}
 
 /// Describes each primary that is known to have no append-only file.
 pub(super) async fn persistence_risks(servers: &ServerMap, deadline: Instant) -> Vec<String> {
     let Ok(primaries) = servers.primaries(deadline).await else { return Vec::new() };
     let checks = primaries.nodes.iter().map(async |node| {
-        // Managed servers often forbid `CONFIG`, and an ACL may forbid `INFO`.
-        let lacks_file = match node.config_get("appendonly", deadline).await {
-            Some(setting) => setting == "no",
-            None => node.info_field("persistence", "aof_enabled", deadline).await.ok()?? == "0",
-        };
+        let lacks_file = lacks_append_only_file(node, deadline).await;
         let risk = match node.config_get("save", deadline).await.as_deref() {
             Some("") => "has no persistence, so a restart loses all data that is not on a replica",
             _ => "has no append-only file, so a crash loses the messages and opt-outs accepted since its last snapshot",
@@ -38,9 +43,14 @@ pub(super) async fn persistence_risks(servers: &ServerMap, deadline: Instant) ->
 pub(super) async fn replication_advice(servers: &ServerMap, deadline: Instant) -> Vec<String> {
     let Ok(primaries) = servers.primaries(deadline).await else { return Vec::new() };
     let checks = primaries.nodes.iter().map(async |node| {
+        servers.ensure_surveyed(node, deadline).await.ok()?;
+        if let Some(refusal) = node.server.replicas.requirement().and_then(|requirement| requirement.refusal) {
+            return Some((node, format!("can lose acknowledged writes in a failover, because {refusal}")));
+        }
         let read_number = async |name| node.config_get(name, deadline).await?.parse::<u32>().ok();
         let (required, setting) = match (servers.settings.durability, &servers.settings.target.topology) {
             (Durability::Replicas(required), _) => (required.into(), format!("replicas:{required}")),
+            (Durability::Auto, _) => return None,
             // A Cluster's primary stops by itself after `cluster-node-timeout`.
             (_, Topology::Sentinel { .. }) => {
                 let required = read_number("min-replicas-to-write").await?;

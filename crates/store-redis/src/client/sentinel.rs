@@ -2,44 +2,44 @@
 //! partitioned sentinel still names the old primary.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use futures::future::{join, join_all};
-use redis::Value;
+use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::dial::Dialer;
+use super::dial::{Connection, Dialer};
 use super::errors::RedisErrorKind;
 use super::node::ServerContext;
-use super::settings::{Address, Topology};
+use super::settings::Address;
+use super::survey::{MAX_SILENCE_MS, Reports, Sighting};
 use super::topology::{Primaries, ServerMap};
 
 /// Timeout for querying one sentinel.
 const QUERY_TIMEOUT: Duration = Duration::from_millis(400);
 /// Timeout for confirming the primary's role.
 const ROLE_CHECK_TIMEOUT: Duration = Duration::from_millis(600);
+/// Sentinel promotes no replica whose link has been down for this many times `down-after-milliseconds`.
+const MAX_LINK_DOWN_FACTOR: i64 = 10;
+
+/// A sentinel's description of one server.
+type Fields = HashMap<String, String>;
 
 /// What one sentinel reports about the primary.
 struct SentinelAnswer {
     epoch: u64,
     /// Whether this sentinel is leading a failover. Until that ends, it reports the new epoch with the old address.
     is_leading_failover: bool,
-    /// Whether it has won the election for that failover, and so may have promoted a replica.
-    is_promoting: bool,
-    other_sentinel_count: usize,
     address: Address,
 }
 
 impl SentinelAnswer {
     /// Reads the reply to `SENTINEL MASTER`.
-    fn from_fields(fields: &HashMap<String, String>) -> Option<Self> {
+    fn from_fields(fields: &Fields) -> Option<Self> {
         Some(Self {
             epoch: fields.get("config-epoch")?.parse().ok()?,
             is_leading_failover: fields.get("flags").is_some_and(|flags| flags.contains("failover_in_progress")),
-            is_promoting: fields.get("failover-state").is_some_and(|state| state != "wait_start"),
-            other_sentinel_count: fields.get("num-other-sentinels").and_then(|count| count.parse().ok()).unwrap_or(0),
-            address: Address { host: fields.get("ip")?.clone(), port: fields.get("port")?.parse().ok()? },
+            address: address_of(fields)?,
         })
     }
 }
@@ -76,14 +76,9 @@ pub async fn discover(
             Err(_) => {}
         }
     }
-    let failing_over =
-        Vec::from_iter(answers.iter().filter(|answer| answer.is_promoting).map(|answer| answer.address.clone()));
     let Some(address) = choose_primary(answers) else { return Err(error) };
     match servers.snapshot().nodes.first() {
         Some(node) if node.server.address == address => {
-            if failing_over.contains(&address) {
-                node.server.replicas.set_expected_count(u8::MAX);
-            }
             // A demoted primary keeps its connections open, so only a role check reveals the demotion.
             node.check_still_primary(deadline.min(Instant::now() + ROLE_CHECK_TIMEOUT)).await
         }
@@ -94,24 +89,90 @@ pub async fn discover(
     }
 }
 
-/// Whether a sentinel has replaced the server, or is doing so. One that is silent or not in the URL may be doing so too,
-/// and then only the promoted replica can tell.
-pub async fn is_being_replaced(server: &ServerContext) -> bool {
-    let Topology::Sentinel { sentinels, primary_name } = &server.topology else { return false };
-    let deadline = Instant::now() + QUERY_TIMEOUT;
-    let replicas = server.replicas.recent_addresses();
-    let role_checks = join_all(replicas.iter().map(|replica| is_primary(&server.dialer, replica, deadline)));
-    let (replies, roles) = join(query_all(&server.dialer, sentinels, primary_name, deadline), role_checks).await;
-    let answers = Vec::from_iter(replies.into_iter().flatten());
-    let have_all_answered = answers.iter().map(|answer| answer.other_sentinel_count).max().unwrap_or(0) < answers.len();
-    (!have_all_answered && roles.iter().any(|role| matches!(role, Ok(true))))
-        || answers.iter().any(|answer| answer.is_promoting && answer.address == server.address)
-        || choose_primary(answers).is_some_and(|address| address != server.address)
+/// Asks the sentinels what they see of the server's replicas. If those in the URL are no majority, as behind one DNS
+/// name, it also asks the peers that they name.
+///
+/// # Errors
+/// A sentinel refuses a command, and none has answered.
+pub(super) async fn report_replicas(
+    server: &ServerContext,
+    sentinels: &[Address],
+    primary_name: &str,
+    deadline: Instant,
+) -> Result<Reports, RedisErrorKind> {
+    let ask_all = async |sentinels: &[Address]| {
+        let deadline = deadline.min(Instant::now() + QUERY_TIMEOUT);
+        join_all(sentinels.iter().map(|sentinel| read_view(&server.dialer, sentinel, primary_name, deadline))).await
+    };
+    let mut replies = ask_all(sentinels).await;
+    let mut reports = combine_views(&replies, &server.address);
+    if !reports.is_majority(reports.answer_count) {
+        let peers: BTreeSet<&Address> = replies.iter().flatten().flat_map(|view| &view.peers).collect();
+        let unlisted = Vec::from_iter(peers.into_iter().filter(|peer| !sentinels.contains(peer)).cloned());
+        replies.extend(ask_all(&unlisted).await);
+        reports = combine_views(&replies, &server.address);
+    }
+    match replies.into_iter().filter_map(Result::err).find(RedisErrorKind::is_refusal) {
+        Some(refusal) if reports.answer_count == 0 => Err(refusal),
+        _ => Ok(reports),
+    }
 }
 
-async fn is_primary(dialer: &Dialer, address: &Address, deadline: Instant) -> Result<bool, RedisErrorKind> {
-    let reply = dialer.connect(address, deadline).await?.query(&redis::cmd("ROLE"), deadline).await?;
-    Ok(matches!(reply.as_sequence(), Some([Value::BulkString(role), ..]) if role == b"master"))
+/// What one sentinel knows about the other servers.
+struct SentinelView {
+    id: String,
+    primary: Address,
+    peers: Vec<Address>,
+    replicas: Vec<Sighting>,
+}
+
+fn combine_views(replies: &[Result<SentinelView, RedisErrorKind>], primary: &Address) -> Reports {
+    let views = replies.iter().flatten().filter(|view| view.primary == *primary);
+    // One sentinel can answer under two addresses.
+    let views: BTreeMap<&str, &SentinelView> = views.map(|view| (view.id.as_str(), view)).collect();
+    Reports {
+        observer_count: views.values().map(|view| view.peers.len() + 1).max().unwrap_or(0),
+        answer_count: views.len(),
+        sightings: views.values().flat_map(|view| view.replicas.clone()).collect(),
+    }
+}
+
+async fn read_view(
+    dialer: &Dialer,
+    sentinel: &Address,
+    primary_name: &str,
+    deadline: Instant,
+) -> Result<SentinelView, RedisErrorKind> {
+    let (connection, answer) = query_sentinel(dialer, sentinel, primary_name, deadline).await?;
+    let list = async |what: &str| {
+        let reply = connection.query(redis::cmd("SENTINEL").arg(what).arg(primary_name), deadline).await?;
+        redis::from_redis_value::<Vec<Fields>>(reply).map_err(|_| RedisErrorKind::NoServer)
+    };
+    let id = connection.query(redis::cmd("SENTINEL").arg("MYID"), deadline).await?;
+    Ok(SentinelView {
+        id: redis::from_redis_value(id).map_err(|_| RedisErrorKind::NoServer)?,
+        primary: answer.address,
+        peers: list("SENTINELS").await?.iter().filter_map(address_of).collect(),
+        replicas: list("REPLICAS").await?.iter().filter_map(sighting_of).collect(),
+    })
+}
+
+fn address_of(fields: &Fields) -> Option<Address> {
+    Some(Address { host: fields.get("ip")?.clone(), port: fields.get("port")?.parse().ok()? })
+}
+
+fn sighting_of(replica: &Fields) -> Option<Sighting> {
+    let number = |name: &str| replica.get(name)?.parse::<i64>().ok();
+    let is_down = replica.get("flags")?.split(',').any(|flag| matches!(flag, "s_down" | "disconnected"));
+    // A replica that has never been linked reports a negative time, and a former primary reports no primary.
+    let max_link_down_time = number("down-after-milliseconds")? * MAX_LINK_DOWN_FACTOR;
+    let was_in_sync =
+        replica.get("master-host")? != "?" && (0..=max_link_down_time).contains(&number("master-link-down-time")?);
+    Some(Sighting {
+        address: address_of(replica)?,
+        is_reachable: !is_down && number("last-ok-ping-reply")? <= MAX_SILENCE_MS,
+        can_be_promoted: was_in_sync && number("slave-priority")? != 0,
+    })
 }
 
 async fn query_all(
@@ -121,7 +182,8 @@ async fn query_all(
     deadline: Instant,
 ) -> Vec<Result<SentinelAnswer, RedisErrorKind>> {
     let deadline = deadline.min(Instant::now() + QUERY_TIMEOUT);
-    join_all(sentinels.iter().map(|sentinel| query_sentinel(dialer, sentinel, primary_name, deadline))).await
+    let replies = join_all(sentinels.iter().map(|sentinel| query_sentinel(dialer, sentinel, primary_name, deadline)));
+    replies.await.into_iter().map(|reply| reply.map(|(_, answer)| answer)).collect()
 }
 
 async fn query_sentinel(
@@ -129,17 +191,18 @@ async fn query_sentinel(
     sentinel: &Address,
     primary_name: &str,
     deadline: Instant,
-) -> Result<SentinelAnswer, RedisErrorKind> {
+) -> Result<(Connection, SentinelAnswer), RedisErrorKind> {
     let command = redis::cmd("SENTINEL").arg("MASTER").arg(primary_name).to_owned();
-    let connection = dialer.connect_sentinel(sentinel, false, deadline).await?;
+    let mut connection = dialer.connect_sentinel(sentinel, false, deadline).await?;
     let reply = match connection.query(&command, deadline).await {
         Err(RedisErrorKind::NotAuthenticated) => {
-            dialer.connect_sentinel(sentinel, true, deadline).await?.query(&command, deadline).await?
+            connection = dialer.connect_sentinel(sentinel, true, deadline).await?;
+            connection.query(&command, deadline).await?
         }
         other => other?,
     };
-    let fields: HashMap<String, String> = redis::from_redis_value(reply).map_err(|_| RedisErrorKind::NoServer)?;
-    SentinelAnswer::from_fields(&fields).ok_or(RedisErrorKind::NoServer)
+    let fields: Fields = redis::from_redis_value(reply).map_err(|_| RedisErrorKind::NoServer)?;
+    Ok((connection, SentinelAnswer::from_fields(&fields).ok_or(RedisErrorKind::NoServer)?))
 }
 
 #[cfg(test)]

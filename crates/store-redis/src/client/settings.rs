@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 const URL_FORMAT_HINT: &str = "expected redis://host:6379, rediss://host:6379 (TLS), redis+sentinel://host:26379,host:26379/name or \
      redis+cluster://host:6379,host:6379 (for TLS, start the last two with rediss+)";
-const DURABILITY_FORMAT_HINT: &str = "expected \"ack\", \"fsync\" or \"replicas:N\" with N from 1 to 9";
+const DURABILITY_FORMAT_HINT: &str = "expected \"auto\", \"ack\", \"fsync\" or \"replicas:N\" with N from 1 to 9";
 const MAX_SERVERS: usize = 64;
 
 /// The `[store.redis]` section as written. Every key is either required or inherently optional; the embedded default
@@ -107,11 +107,14 @@ impl fmt::Display for RedisConfigError {
 /// What to wait for before a write counts as stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
+    /// Under Sentinel or on a Cluster, the write is in the memory of every replica that could take over. A single
+    /// server's replicas get a moment to confirm it.
+    Auto,
     /// The write is in the primary's memory.
     Ack,
     /// The write is on the primary's disk.
     Fsync,
-    /// The write is in the memory of this many replicas.
+    /// As `Auto`, and the write is in the memory of at least this many replicas.
     Replicas(u8),
 }
 
@@ -120,6 +123,7 @@ impl FromStr for Durability {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
+            "auto" => Ok(Self::Auto),
             "ack" => Ok(Self::Ack),
             "fsync" => Ok(Self::Fsync),
             _ => match text.strip_prefix("replicas:").map(str::parse) {
@@ -294,6 +298,15 @@ impl TlsTrust {
 }
 
 impl RedisClientSettings {
+    /// Whether the number of replicas that a write waits for depends on their state.
+    pub(super) const fn follows_replicas(&self) -> bool {
+        match self.durability {
+            Durability::Auto => true,
+            Durability::Replicas(_) => !matches!(self.target.topology, Topology::Single(_)),
+            Durability::Ack | Durability::Fsync => false,
+        }
+    }
+
     /// Returns settings with `ack` durability, the key prefix `belfry`, and everything else from the URL.
     ///
     /// # Errors
@@ -422,7 +435,8 @@ mod tests {
     }
 
     #[test]
-    fn durability_parses_ack_fsync_and_replicas() {
+    fn every_durability_is_parsed() {
+        assert_eq!("auto".parse(), Ok(Durability::Auto));
         assert_eq!("ack".parse(), Ok(Durability::Ack));
         assert_eq!("fsync".parse(), Ok(Durability::Fsync));
         assert_eq!("replicas:2".parse(), Ok(Durability::Replicas(2)));
