@@ -142,7 +142,7 @@ impl Stores {
         }
         match config.store.kind {
             StoreKind::Sqlite => Self::open_sqlite(&config.store.sqlite.path, options.clock),
-            StoreKind::Redis => Self::open_redis(&config.store.redis, options).await,
+            StoreKind::Redis => Self::open_redis(config, options).await,
         }
     }
 
@@ -214,7 +214,9 @@ impl Stores {
         Ok(Self::from_store(store.clone(), durability.into(), StoreBackend::Sqlite(store), clock))
     }
 
-    async fn open_redis(config: &RedisConfig, options: StoreOptions) -> anyhow::Result<Self> {
+    async fn open_redis(config: &Config, options: StoreOptions) -> anyhow::Result<Self> {
+        let has_history = config.history.postgres_options().is_some();
+        let config = &config.store.redis;
         let settings = client_settings(config)?;
         let mut durability = describe_durability(settings.durability);
         let mut shard_count = config.initial_shards();
@@ -224,6 +226,9 @@ impl Stores {
             let clocks = Clocks { node: options.clock.clone(), store: StoreClock::Server };
             let store =
                 RedisStore::new(client, key_names, clocks, options.health_listener.clone(), SystemRng.next_u64());
+            if !has_history {
+                store.report_unwitnessed_restarts();
+            }
             let init_result = match options.initialize {
                 true => store.prepare().await.map(|()| true),
                 false => store.is_initialized().await,

@@ -277,6 +277,7 @@ impl Installation {
             wait_for("Redis to start", || (is_ready() || redis.has_exited()).then_some(()).ok_or_else(read_log));
             if is_ready() {
                 self.redis = Some(redis);
+                turn_on_append_only_file(port);
                 return port;
             }
         }
@@ -368,4 +369,15 @@ fn shift_clock(command: &mut Command, offset_seconds: i64) {
     // Preloading libc makes its allocator replace the jemalloc of Debian's Redis, which hangs under libfaketime.
     command.env("LD_PRELOAD", format!("{} libc.so.6", library.display()));
     command.env("FAKETIME", format!("{offset_seconds:+}")).env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+}
+
+/// A server that has the file from its start ignores the recorded snapshot. Without the file, a node would report the
+/// restart as a loss.
+fn turn_on_append_only_file(port: u16) {
+    let mut redis = redis::Client::open(format!("redis://127.0.0.1:{port}")).unwrap();
+    redis::cmd("CONFIG").arg(&["SET", "appendfsync", "no", "appendonly", "yes"]).exec(&mut redis).unwrap();
+    wait_for("the append-only file", || {
+        let info: String = redis::cmd("INFO").arg("persistence").query(&mut redis).unwrap();
+        info.contains("aof_rewrite_in_progress:0").then_some(()).ok_or(info)
+    });
 }

@@ -40,6 +40,8 @@ struct GateState {
     /// `None` if nothing compares this store with Postgres.
     decision: Option<(LossEpoch, Sending)>,
     last_loss: Option<LastLoss>,
+    /// When a node last noticed a loss without the help of Postgres.
+    loss_noticed_at: Option<UnixMs>,
 }
 
 /// Open until [`Self::set_sending`] is first called.
@@ -124,10 +126,21 @@ impl LossGate {
         ServerPin { gate: self, server_generation: self.server_generation() }
     }
 
-    /// Returns the loss that this node last loaded, at its start or before its gate opened.
+    /// Returns the latest loss that this node knows of, whether a restore, Postgres or a node revealed it.
     #[must_use]
     pub fn last_loss(&self) -> Option<LastLoss> {
-        self.lock().last_loss
+        let state = self.lock();
+        match (state.last_loss, state.loss_noticed_at) {
+            (Some(stored), Some(at)) if at > stored.detected_at => {
+                Some(LastLoss { until: stored.until.max(at), ..LastLoss::of_restore(at) })
+            }
+            (stored, noticed_at) => stored.or(noticed_at.map(LastLoss::of_restore)),
+        }
+    }
+
+    pub fn notice_loss(&self, at: UnixMs) {
+        let noticed_at = &mut self.lock().loss_noticed_at;
+        *noticed_at = Some(at).max(*noticed_at);
     }
 
     pub fn set_last_loss(&self, loss: Option<LastLoss>) {

@@ -33,7 +33,7 @@ impl RedisStore {
         let mut all_args = vec![operation.as_bytes().to_vec()];
         all_args.extend(args);
         let keys = vec![self.key_names.installation("install")];
-        let script = self.scripts.admin.allowing_oom(wait_for == WaitFor::Durable);
+        let script = self.scripts.admin.allowing_oom(wait_for == WaitFor::Durable || operation == "record_loss");
         let reply = self.client.run(ScriptCall { script, keys, args: all_args, wait_for, generation: None }).await?;
         // Redis truncates a Lua array at its first nil, so the reply may be empty.
         Ok(replies::into_list(reply)?.into_iter().next())

@@ -54,6 +54,7 @@ impl RedisStore {
             let swap_reply = self.run_installation_op(&self.logged("put_key", change), args, WaitFor::Durable).await?;
             // Any reply but 1 means that the key was modified concurrently, so read it again.
             if matches!(swap_reply, Some(Value::Int(1))) {
+                self.track_write(&self.key_names.installation("install")).await;
                 return Ok(true);
             }
         }

@@ -221,6 +221,6 @@ impl RedisStore {
         let script = self.scripts.broadcast.allowing_oom(operation == "write");
         let call = ScriptCall { script, keys, args: all_args, wait_for, generation: None };
         // Redis truncates a Lua array at its first nil, so the reply may be empty.
-        Ok(replies::into_list(self.client.run(call).await?)?.into_iter().next().unwrap_or(Value::Nil))
+        Ok(replies::into_list(self.run_tracked(call).await?)?.into_iter().next().unwrap_or(Value::Nil))
     }
 }

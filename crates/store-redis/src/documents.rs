@@ -64,6 +64,9 @@ impl RedisStore {
     /// Reads each document up to the offset `last_byte`. On Redis Cluster, all keys must be in one shard.
     async fn read_documents(&self, keys: Vec<Key>, last_byte: &[u8]) -> Vec<Result<Vec<u8>>> {
         let reply = self.run_document_script(&keys, &[b"read", last_byte], WaitFor::Executed).await;
+        if let Some(key) = keys.first().filter(|_| reply.is_ok() && self.client.generation() > 0) {
+            self.notice_lost_writes(&self.key_names.document(key)).await;
+        }
         match reply.and_then(replies::into_list) {
             Ok(values) if values.len() == keys.len() => values.into_iter().map(replies::into_bytes).collect(),
             other => vec![other.and(Err(corrupt("a script reply"))); keys.len()],
@@ -77,7 +80,7 @@ impl RedisStore {
         let script = self.scripts.document.allowing_oom(wait_for == WaitFor::Durable && is_small);
         let args = args.iter().map(|arg| arg.to_vec()).collect();
         let call = ScriptCall { script, keys, args, wait_for, generation: None };
-        let [reply] = replies::into_array(self.client.run(call).await?)?;
+        let [reply] = replies::into_array(self.run_tracked(call).await?)?;
         Ok(reply)
     }
 }

@@ -50,7 +50,8 @@ impl RedisStore {
         self.write_probe(shard, WaitFor::Durable).await?;
         // One server without history loses a trigger together with its profiles.
         let has_runs_elsewhere = self.client.is_cluster() || self.has_history.load(Ordering::SeqCst);
-        if self.client.waits_for_replicas() || !has_runs_elsewhere {
+        let has_lost_nothing = self.client.waits_for_replicas() && self.loss_gate.last_loss().is_none();
+        if has_lost_nothing || !has_runs_elsewhere {
             return Ok(Vec::new());
         }
         let eras = self.inspect_shard(shard).await?.eras;

@@ -11,6 +11,7 @@ use belfry_core::ports::installation::InstallationStore as _;
 use belfry_core::ports::markers::Marker;
 use belfry_core::store_format::StoreFormat;
 use belfry_core::worker::WorkerContext;
+use belfry_domain::UnixMs;
 use redis::Value;
 
 use crate::client::WaitFor;
@@ -52,7 +53,10 @@ impl RedisStore {
             .run_admin_unchecked("stand", args, WaitFor::Executed)
             .await?
             .ok_or_else(|| corrupt("a script reply"))?;
-        let [has_templates, marker_names, layout, shards, stored_secret] = replies::into_array(reply)?;
+        let [has_templates, marker_names, layout, shards, stored_secret, lost_at] = replies::into_array(reply)?;
+        if lost_at != Value::Nil {
+            self.loss_gate.notice_loss(UnixMs(replies::parse_i64(&lost_at)?));
+        }
         if must_have_templates && replies::parse_i64(&has_templates)? == 0 {
             self.stop_reason.get_or_init(|| EMPTY_STORE_MESSAGE);
         }

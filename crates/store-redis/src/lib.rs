@@ -61,6 +61,7 @@ mod support;
 mod suppressions;
 mod tokens;
 mod topics;
+mod tracked_writes;
 pub mod wipe;
 mod write;
 

@@ -52,6 +52,7 @@ impl PauseStore for RedisStore {
         let start_time = sortable_time(record.pause.since).into_bytes();
         let args = vec![pause_hash_field(record.id()), until, start_time, body, decimal_arg(MAX_PAUSES as u64)];
         let reply = self.run_installation_op("put_pause", args, WaitFor::Durable).await?;
+        self.track_write(&self.key_names.installation("install")).await;
         let reply = replies::into_bytes(reply.ok_or_else(|| corrupt("a script reply"))?)?;
         let Some((existed_flag, start_time)) = reply.split_first() else { return Ok(PutPauseResult::TooMany) };
         let mut pause = Box::new(record.clone());

@@ -4,6 +4,7 @@
 //! claims and recent settles are replayed, and lost notifications are reported.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::observe::store_health::StoreHealthEvent;
@@ -11,12 +12,12 @@ use belfry_core::ports::StoreError;
 use belfry_domain::UnixMs;
 use redis::Value;
 
-use crate::client::{RedisErrorKind, ScriptCall, WaitFor, key_slot};
+use crate::client::{RedisErrorKind, ScriptCall, WaitFor};
 use crate::codec::{self, Result, corrupt};
 use crate::era::{Fork, era_start};
 use crate::replies;
 use crate::shard::UNVERIFIED_ERA_SUFFIX;
-use crate::store::{POSITIONS_PER_MS, RedisStore, ShardWatermark, decimal_arg};
+use crate::store::{POSITIONS_PER_MS, RedisStore, ShardWatermark, decimal_arg, signed_arg};
 
 /// Prefix of the error a script returns when the shard is behind what this node has seen.
 const ROLLBACK_ERROR_PREFIX: &str = "BELFRYPAST";
@@ -60,6 +61,10 @@ pub(super) fn is_rollback_error(error: &RedisErrorKind) -> bool {
     matches!(error, RedisErrorKind::Script(text) if text.starts_with(ROLLBACK_ERROR_PREFIX))
 }
 
+fn describe_start(since: UnixMs) -> String {
+    if since.0 == 0 { "an unknown time".to_owned() } else { codec::format_time(since) }
+}
+
 /// Describes a shard's data loss in one human-readable line. `acknowledged` is the highest sequence number that this
 /// node has relied on.
 fn describe_loss(shard: u16, fork: Fork, until: UnixMs, acknowledged: u64, lost_count: usize) -> String {
@@ -70,7 +75,7 @@ fn describe_loss(shard: u16, fork: Fork, until: UnixMs, acknowledged: u64, lost_
             "shard {shard}: found empty at {until}: all of its data is lost, regardless of age; {lost_summary}"
         );
     }
-    let since = if fork.at.0 == 0 { "an unknown time".to_owned() } else { codec::format_time(fork.at) };
+    let since = describe_start(fork.at);
     let missing_count = acknowledged.saturating_sub(fork.sequence);
     format!(
         "shard {shard}: possibly lost from {since} to {until}: {missing_count} of its {acknowledged} writes, which may \
@@ -118,7 +123,7 @@ impl RedisStore {
         // The shard may have lost the restore hold too, and claims resume once it is recovered. So the shard stays
         // unavailable until it is known whether a hold is active.
         if let Some(held_at) = self.installation_hold().await? {
-            let args = vec![b"put".to_vec(), crate::store::signed_arg(held_at.0)];
+            let args = vec![b"put".to_vec(), signed_arg(held_at.0)];
             self.run_recovery_script(shard, &self.scripts.hold, Vec::new(), args).await?;
         }
         let known_era = known_era.as_deref().map(|known_era| known_era.trim_end_matches(UNVERIFIED_ERA_SUFFIX));
@@ -132,6 +137,9 @@ impl RedisStore {
         let missing_writes = acknowledged.saturating_sub(fork.sequence);
         let loss_report = (missing_writes > 0 || !lost_ids.is_empty())
             .then(|| describe_loss(shard, fork, now, acknowledged, lost_ids.len()));
+        if loss_report.is_some() {
+            self.record_loss(now).await?;
+        }
         // The first node to detect the rollback starts a new era, which makes all other nodes run recovery.
         let is_first_to_detect = inspection.sequence < seen_sequence && known_era == Some(&inspection.era);
         let starts_new_era = inspection.has_server_changed() || is_first_to_detect;
@@ -193,18 +201,16 @@ impl RedisStore {
         Ok(())
     }
 
-    /// Runs a script that may store an opt-out. Such scripts have no sequence number, so if one can be lost, a write that
-    /// has one follows it. A failover that loses the opt-out then loses that write too, and is reported.
-    pub(super) async fn run_consent_script(&self, call: ScriptCall<'_>) -> Result<Value> {
-        let can_be_lost = call.wait_for == WaitFor::Durable && !self.client.waits_for_replicas();
-        let slot = call.keys.first().filter(|_| can_be_lost).map(|key| key_slot(key));
-        let has_slot = |shard: &u16| slot.is_some_and(|slot| key_slot(&self.key_names.sequence(*shard)) == slot);
-        let reply = self.client.run(call).await?;
-        if let Some(shard) = (0..self.key_names.shard_count()).find(has_slot) {
-            // A deletion must succeed even if Redis has no memory left for this.
-            self.write_probe(shard, WaitFor::Executed).await.ok();
-        }
-        Ok(reply)
+    /// Makes this store report a restart that it has not witnessed, because no history can vouch for the data.
+    pub fn report_unwitnessed_restarts(&self) {
+        self.reports_unwitnessed_restarts.store(true, Ordering::SeqCst);
+    }
+
+    /// Makes every node pause the broadcasts and void the login codes from before `noticed_at`.
+    async fn record_loss(&self, noticed_at: UnixMs) -> Result<()> {
+        self.run_admin_unchecked("record_loss", vec![signed_arg(noticed_at.0)], WaitFor::Executed).await?;
+        self.loss_gate.notice_loss(noticed_at);
+        Ok(())
     }
 
     /// Loads a shard's current era before this node's first operation on the shard.
@@ -219,10 +225,35 @@ impl RedisStore {
             if inspection.previous_run_id == inspection.run_id {
                 shard_state.set_era(inspection.era);
             } else {
-                let (sequence, server_changed) = (inspection.sequence, inspection.has_server_changed());
-                self.enter_era(shard, inspection, server_changed, (sequence, "")).await?;
+                self.enter_first_era(shard, inspection).await?;
             }
         }
+        Ok(())
+    }
+
+    /// Enters the era of a server that no node has used yet. If it follows another, no node saw what that one had.
+    async fn enter_first_era(&self, shard: u16, inspection: ShardInspection) -> Result<()> {
+        let sequence = inspection.sequence;
+        let has_server_changed = inspection.has_server_changed();
+        let may_have_lost_writes = has_server_changed
+            && self.reports_unwitnessed_restarts.load(Ordering::SeqCst)
+            && self.client.lacks_append_only_file(&self.key_names.sequence(shard)).await;
+        if !may_have_lost_writes {
+            return self.enter_era(shard, inspection, has_server_changed, (sequence, "")).await;
+        }
+        let since = inspection.written_at;
+        let until = self.clock.now();
+        let report = format!(
+            "shard {shard}: possibly lost from {} to {}: any writes after the last snapshot, which may include \
+             opt-outs; Redis has no append-only file, and was restarted or replaced while no node was running",
+            describe_start(since),
+            codec::format_time(until),
+        );
+        self.record_loss(until).await?;
+        self.enter_era(shard, inspection, true, (sequence, &report)).await?;
+        let lost_notifications = Vec::new();
+        let event = StoreHealthEvent::WritesLost { shard, since, until, missing_writes: 0, lost_notifications };
+        self.health_listener.report(event);
         Ok(())
     }
 

@@ -111,7 +111,7 @@ impl RedisStore {
         ];
         let script = self.scripts.schedule.allowing_oom(wait_for == WaitFor::Durable);
         let call = ScriptCall { script, keys, args: all_args, wait_for, generation: None };
-        let [reply] = replies::into_array(self.client.run(call).await?)?;
+        let [reply] = replies::into_array(self.run_tracked(call).await?)?;
         Ok(reply)
     }
 }

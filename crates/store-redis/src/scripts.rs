@@ -87,7 +87,7 @@ scripts! {
     look_up new: COMMON RECORD;
     count_records new: COMMON;
     depths new: COMMON;
-    probe new: COMMON;
+    probe may_allow_oom: COMMON;
     find_work allow_oom: ;
     shard_eras new: ;
     replay allow_oom: COMMON INDEX RECORD PUT;

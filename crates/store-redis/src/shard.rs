@@ -144,6 +144,13 @@ impl Shard {
         }
     }
 
+    /// Whether the shard has been checked for lost writes on the servers of `generation`.
+    #[must_use]
+    pub fn is_verified(&self, generation: u64) -> bool {
+        self.generation.load(Ordering::SeqCst) == generation
+            && self.era().is_some_and(|era| !era.ends_with(UNVERIFIED_ERA_SUFFIX))
+    }
+
     /// Suspends claims on this shard until `until`.
     pub fn pause(&self, until: MonotonicTime) {
         let mut paused_until = self.paused_until.lock();

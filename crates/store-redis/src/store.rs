@@ -138,6 +138,7 @@ pub struct RedisStore {
     pub(super) is_cut_off: AtomicBool,
     /// Whether a history store is in use, so that changes are logged.
     pub(super) has_history: AtomicBool,
+    pub(super) reports_unwitnessed_restarts: AtomicBool,
     pub loss_gate: Arc<LossGate>,
     /// Why this node must not use the store until it is restarted.
     pub(super) stop_reason: OnceLock<&'static str>,
@@ -233,6 +234,7 @@ impl RedisStore {
             is_monitor_stopped: AtomicBool::new(false),
             is_cut_off: AtomicBool::new(false),
             has_history: AtomicBool::new(false),
+            reports_unwitnessed_restarts: AtomicBool::new(false),
             stop_reason: OnceLock::new(),
             markers_at_join: OnceLock::new(),
             announcement_listener: OnceLock::new(),

@@ -234,7 +234,7 @@ impl RedisStore {
         all_args.extend(args);
         let script = self.scripts.suppression.allowing_oom(wait_for == WaitFor::Durable);
         let call = ScriptCall { script, keys, args: all_args, wait_for, generation: None };
-        let [reply] = replies::into_array(self.run_consent_script(call).await?)?;
+        let [reply] = replies::into_array(self.run_tracked(call).await?)?;
         Ok(reply)
     }
 }

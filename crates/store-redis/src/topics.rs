@@ -174,7 +174,7 @@ impl RedisStore {
         self.ensure_same_installation()?;
         let keys = vec![self.key_names.topics(shard)];
         let call = ScriptCall { script: &self.scripts.topic, keys, args, wait_for, generation: None };
-        let [reply] = replies::into_array(self.run_consent_script(call).await?)?;
+        let [reply] = replies::into_array(self.run_tracked(call).await?)?;
         Ok(reply)
     }
 }

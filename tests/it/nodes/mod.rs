@@ -19,6 +19,7 @@ mod report;
 mod rolling_restarts;
 mod scenarios;
 mod slot_migration;
+mod snapshots;
 mod suspended;
 mod takeover;
 pub(crate) mod upgrade;

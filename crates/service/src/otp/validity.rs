@@ -35,7 +35,6 @@ impl<'a> CodeValidity<'a> {
     pub async fn load(service: &'a OtpService, caller: &Caller, scope: &CodeScope) -> Result<Self, StoreError> {
         let platform = &*service.platform;
         let read = platform.loss_gate.begin_read();
-        let last_loss = platform.loss_gate.last_loss();
         let owner = caller.owner();
         let document_key = scope.document_key(caller);
         let removals_key = Removals::key(&platform.secret, &owner, &scope.recipient);
@@ -57,6 +56,8 @@ impl<'a> CodeValidity<'a> {
             pushes.retain(|record| removals.has_lost_address_of(record, &stored.devices));
         }
         let void_until = pushes.iter().map(|record| record.notification.created_at).chain(erased_at).max();
+        // The reads above may have revealed it.
+        let last_loss = platform.loss_gate.last_loss();
         Ok(Self { platform, document_key, read, last_loss, removals, void_until })
     }
 

@@ -50,7 +50,12 @@ local function restore_installation()
   local may_replace = ARGV[5] == '1' and has_templates == 0
   if ARGV[4] ~= '' then call(may_replace and 'HSET' or 'HSETNX', KEYS[1], 'secret', ARGV[4]) end
   local names = call('HKEYS', root .. 'markers')
-  return { has_templates, names, unpack(call('HMGET', KEYS[1], 'layout', 'shards', 'secret')) }
+  return { has_templates, names, unpack(call('HMGET', KEYS[1], 'layout', 'shards', 'secret', 'lost')) }
+end
+
+-- ARGV[2]: when a node noticed that writes were lost. The latest time stays.
+local function record_loss()
+  if tonumber(call('HGET', KEYS[1], 'lost') or 0) < tonumber(ARGV[2]) then call('HSET', KEYS[1], 'lost', ARGV[2]) end
 end
 
 -- Returns `key`, or KEYS_LOST if it is missing and the keys were lost, since it may then have existed. ARGV[3]: 1 if
@@ -277,6 +282,7 @@ local verbs = {
   set_marker = set_marker,
   fixed = read_layout,
   stand = restore_installation,
+  record_loss = record_loss,
   create_key = create_key,
   key_by_hash = key_by_hash,
   key_by_id = key_by_id,

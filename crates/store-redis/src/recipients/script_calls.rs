@@ -1,6 +1,9 @@
 //! The calls of `lua/recipient.lua`.
 
+use std::collections::BTreeSet;
+
 use belfry_core::loss_gate::ServerPin;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_DEVICES, Profile, ProfileSwap, RecipientPage};
@@ -8,7 +11,7 @@ use belfry_core::stored;
 use redis::Value;
 
 use super::{RecipientHash, StampedDevice, encode_profile, index_member, parse_recipient_hash};
-use crate::client::{ScriptCall, WaitFor};
+use crate::client::{RedisErrorKind, ScriptCall, WaitFor};
 use crate::codec::layout::NAME_DIGEST_LEN;
 use crate::codec::{Result, corrupt, reply};
 use crate::keys::hash_owner;
@@ -185,10 +188,10 @@ impl RedisStore {
     /// Waits until the writes to these keys since `pin` meet the configured durability. Called once at the end,
     /// because waiting after each step would exceed the caller's timeout.
     pub(super) async fn wait_until_keys_durable(&self, pin: ServerPin<'_>, keys: Vec<Vec<u8>>) -> Result<()> {
-        let calls = keys.into_iter().map(|key| {
-            let (script, keys) = (&self.scripts.key_exists, vec![key]);
-            self.client.run(ScriptCall { script, keys, args: Vec::new(), wait_for: WaitFor::Durable, generation: None })
-        });
+        let shards: Option<BTreeSet<u16>> = keys.iter().map(|key| self.shard_beside(key)).collect();
+        let shards = shards.ok_or_else(|| StoreError::from(RedisErrorKind::NoServer))?;
+        // The sequence numbers reveal it if these writes are lost.
+        let calls = shards.into_iter().map(|shard| self.advance_sequence(shard, WaitFor::Durable));
         pin.confirm(async { futures::future::try_join_all(calls).await.map(drop) }).await
     }
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use belfry_store_redis::client::{Durability, RedisClient, WaitFor};
+use belfry_test_support::redis::sentinel::{MASTER_NAME, SentinelGroup};
 use belfry_test_support::redis::server::{REDIS_TIMEOUT, RedisOptions, RedisServer};
 use belfry_test_support::redis::valkey::valkey_options;
 use belfry_test_support::wait::wait_until;
@@ -53,6 +54,51 @@ async fn slow_only_durable_calls_wait_for_the_replica() {
     retry_until_ok(Duration::from_secs(5), async || script_client.contains("one", WaitFor::Durable).await).await;
     assert_eq!(replica.query::<usize>(&["SISMEMBER", "test:{s}:set", "one"]), 1);
     script_client.client.wait_durable().await.unwrap();
+}
+
+#[tokio::test]
+async fn with_one_address_a_write_waits_for_a_replica_but_is_never_refused_for_it() {
+    let (primary, replica) = start_primary_and_replica();
+    let script_client = ScriptClient::with_durability(&primary.url(), "s", Durability::Auto);
+    script_client.add("first", WaitFor::Durable).await.unwrap();
+    primary.query::<String>(&["CONFIG", "RESETSTAT"]);
+    replica.signal(Signal::STOP);
+    script_client.add("second", WaitFor::Durable).await.unwrap();
+    assert!(primary.query::<String>(&["INFO", "commandstats"]).contains("cmdstat_wait:calls=1,"));
+    assert_eq!(script_client.client.check().await, []);
+}
+
+#[tokio::test]
+async fn without_replicas_the_default_waits_for_nothing() {
+    let server = RedisServer::start_default();
+    let script_client = ScriptClient::with_durability(&server.url(), "s", Durability::Auto);
+    script_client.add("first", WaitFor::Durable).await.unwrap();
+    assert!(!server.query::<String>(&["INFO", "commandstats"]).contains("cmdstat_wait"));
+}
+
+#[tokio::test]
+async fn if_wait_is_forbidden_writes_go_on_and_the_command_is_named() {
+    let (primary, _replica) = start_primary_and_replica();
+    primary.query::<String>(&["ACL", "SETUSER", "default", "-wait"]);
+    let script_client = ScriptClient::with_durability(&primary.url(), "s", Durability::Auto);
+    script_client.add("first", WaitFor::Durable).await.unwrap();
+    let advice = script_client.client.replication_advice().await;
+    assert!(matches!(advice.as_slice(), [advice] if advice.contains("does not allow the command WAIT")), "{advice:?}");
+}
+
+/// The URL names one sentinel of three, as a DNS name in front of them would.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slow_under_sentinel_a_write_waits_for_each_replica_until_most_sentinels_miss_it() {
+    let group = SentinelGroup::start(2, 3);
+    let url = format!("redis+sentinel://{}/{MASTER_NAME}", group.sentinels[0].address());
+    let script_client = ScriptClient::with_durability(&url, "s", Durability::Auto);
+    retry_until_ok(REDIS_TIMEOUT, async || script_client.add("first", WaitFor::Durable).await).await;
+    group.sentinels[1..].iter().for_each(|sentinel| sentinel.signal(Signal::STOP));
+    group.servers[2].signal(Signal::STOP);
+    assert!(script_client.add("second", WaitFor::Durable).await.is_err());
+    group.sentinels[1].signal(Signal::CONT);
+    retry_until_ok(REDIS_TIMEOUT, async || script_client.add("second", WaitFor::Durable).await).await;
+    assert_eq!(group.servers[1].query::<usize>(&["SISMEMBER", "test:{s}:set", "second"]), 1);
 }
 
 /// Another connection wrote the value, so waiting for the reader's own last write would not make that value durable.
