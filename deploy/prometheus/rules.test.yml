@@ -113,6 +113,17 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryHeldAfterRestore", alertstate="firing", job="belfry", severity="warning"}' }
 
+  - name: a clock that jumps
+    interval: 1m
+    input_series:
+      - { series: 'belfry_clock_step_seconds{job="belfry", instance="a"}', values: '0x5 -7200x5' }
+    promql_expr_test:
+      - { eval_time: 4m, expr: 'ALERTS{alertname="BelfryClockStepped", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryClockStepped", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryClockStepped", alertstate="firing", job="belfry", severity="critical", instance="a"}' }
+
   - name: a clock is ahead of the store's
     interval: 1m
     input_series:

@@ -131,6 +131,15 @@ groups:
           description: "They wait until an operator releases or cancels them. See `belfry restored`."
           runbook: docs/runbooks.md#held_after_restore
 
+      - alert: BelfryClockStepped
+        expr: belfry_clock_step_seconds != 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The clock of {{ $labels.instance }} has jumped."
+          description: "The node keeps its previous time for a day. If the new time is right, restart the node; otherwise correct the clock."
+          runbook: docs/runbooks.md#clock_stepped
+
       - alert: BelfryClockSkew
         expr: abs(belfry_store_clock_skew_milliseconds) > 5000
         for: 5m

@@ -56,6 +56,7 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::markers::Marker;
 use belfry_core::restored_work::hold_restored_work;
+use belfry_core::steady_clock::SteadyClock;
 use belfry_core::store_format::StoreFormat;
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
@@ -150,7 +151,7 @@ pub async fn start_with_callback(
     options: StartOptions,
     on_listening: impl FnOnce(SocketAddr),
 ) -> anyhow::Result<RunningApp> {
-    start_node(config, options, Arc::new(SystemClock), on_listening).await
+    start_node(config, options, Arc::new(SteadyClock::new(SystemClock)), on_listening).await
 }
 
 /// Like [`start`], but on another clock, so that a test can run a whole node in virtual time. Brokers and Redis still use

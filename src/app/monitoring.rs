@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use belfry_admin::alerts::{AlertChannel, AlertDestination, AlertPlan, AlertStores, Alerts};
 use belfry_admin::key_expiry::KeyExpiries;
@@ -21,6 +22,8 @@ use tokio::sync::watch;
 use super::components::AppComponents;
 use super::run_detached;
 use crate::config::{AlertTarget, Config, ConfigErrors, ConfigProblem, StoreKind};
+
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The running alerting and tracing. The alert task ends when this is dropped.
 pub(super) struct Monitoring {
@@ -48,11 +51,14 @@ impl Monitoring {
             unsaved_results: Default::default(),
         });
         let tasks = Arc::new(SystemTasks::default());
-        Supervisor::new(tasks.clone(), alerts.clock.clone(), recorder.clone()).spawn(
-            "alerts",
-            alerts.clone(),
-            Alerts::run,
-        );
+        let supervisor = Supervisor::new(tasks.clone(), alerts.clock.clone(), recorder.clone());
+        supervisor.spawn("alerts", alerts.clone(), Alerts::run);
+        supervisor.spawn("clock", recorder.clone(), |recorder, context| async move {
+            loop {
+                context.sleep(CLOCK_CHECK_INTERVAL).await;
+                recorder.observe_clock();
+            }
+        });
         Ok(Self { alerts, recorder: recorder.clone(), tasks })
     }
 

@@ -30,6 +30,7 @@ pub mod records;
 pub mod restored_work;
 pub mod simulated_failures;
 pub mod slack;
+pub mod steady_clock;
 pub mod store_deadline;
 pub mod store_format;
 pub mod store_rules;

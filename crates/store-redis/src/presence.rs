@@ -164,6 +164,10 @@ impl RedisStore {
             None if comparison.status == NodeClockStatus::NotCompared => NodeClockStatus::InSync,
             None => comparison.status,
         };
+        if matches!(status, NodeClockStatus::Skewed(_)) {
+            // Most clocks disagree with the time that this node has kept, so a step may have been a correction.
+            self.clock.accept_step();
+        }
         let previous_status = std::mem::replace(&mut comparison.status, status);
         comparison.offset_ms = offset_ms.or(comparison.offset_ms);
         drop(comparison);

@@ -93,6 +93,7 @@ families! {
     plain lost_notifications: Counter = Counter::default(), "notifications_lost", "Notifications accepted by this node that the store has lost";
     plain unreadable_deliveries: Counter = Counter::default(), "store_unreadable", "Corrupt deliveries";
     plain missing_keys: Counter = Counter::default(), "encryption_key_missing", "Errors caused by a record whose encryption key is not configured";
+    plain clock_step: Gauge = Gauge::default(), "clock_step_seconds", "How far the machine's clock has jumped forward, while this node ignores that";
     plain clock_skew: Gauge = Gauge::default(), "store_clock_skew_milliseconds", "How far the store's clock was ahead of this node's when the skew last crossed the allowed limit in either \
          direction";
     plain purged: CounterFamily<1> = Family::default(), "purged", "Expired content, records and tombstones that were deleted";

@@ -11,6 +11,7 @@ use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, MonitoringEvent, ProviderEvent, TelemetryEvent};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::steady_clock::describe_clock_step;
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::broadcast::{BroadcastState, HaltReason};
 use belfry_domain::delivery::StateName;
@@ -197,10 +198,27 @@ impl IncidentTracker {
 }
 
 impl Recorder {
+    /// Updates the gauge of an ignored clock step, and logs the step's start and end.
+    pub fn observe_clock(&self) {
+        let step_ms = self.clock.ignored_step_ms();
+        let had_stepped = self.metrics.families.clock_step.set(step_ms.unwrap_or(0) / 1_000) != 0;
+        match (had_stepped, step_ms) {
+            (false, Some(ms)) => error!(target: LOG_TARGET, fact = "clock_stepped", ms, "{}", describe_clock_step(ms)),
+            (true, None) => {
+                info!(target: LOG_TARGET, fact = "clock_in_time", "this node follows its machine's clock again")
+            }
+            _ => {}
+        }
+    }
+
     /// Returns the incidents that this node knows of without querying the store.
     #[must_use]
     pub fn local_incidents(&self) -> Vec<Incident> {
         let mut incidents: Vec<_> = self.metrics.workers.incidents(self.clock.monotonic()).collect();
+        if let Some(step_ms) = self.clock.ignored_step_ms() {
+            let incident = Incident::new(IncidentKind::ClockStepped, "", describe_clock_step(step_ms));
+            incidents.push(Incident { is_urgent: true, ..incident });
+        }
         // Skip circuits opened by throttling, which is not a fault, and those of third-party upstream services.
         for circuit in self
             .open_circuits()

@@ -29,7 +29,7 @@ use crate::workers::WorkerMonitor;
 
 pub(super) struct Metrics {
     registry: Registry,
-    families: Families,
+    pub(crate) families: Families,
     queue_depth: DepthGauges,
     rate_limits: RateLimitGauges,
     smtp_in: crate::smtp_in::SmtpMetrics,

@@ -117,7 +117,9 @@ pub(super) async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     checks.extend(keys_check);
     checks.push(host::check_folder(&config));
     checks.push(host::check_disk(&config));
-    checks.push(host::check_clock());
+    let clock_step = server::problem(&config, "clock").await;
+    checks
+        .push(clock_step.map_or_else(host::check_clock, |text| CheckResult::new("clock", CheckVerdict::Finding, text)));
     checks.push(check_sandbox(&config).await);
     checks.extend(network::check(&config).await);
     check_providers(&config, stored_checks, &mut checks).await;

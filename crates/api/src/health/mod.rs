@@ -12,6 +12,7 @@ use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::flows::{FlowSide, FlowStatus};
 use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::ports::provider::UpstreamService;
+use belfry_core::steady_clock::describe_clock_step;
 use belfry_domain::plural;
 use belfry_request::instant::rfc3339;
 use belfry_service::pauses::describe_pause_target;
@@ -129,6 +130,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
     }
     if verbose {
         checks.extend(api.deps.deliveries.history_status().map(history_check));
+        checks.extend(clock_check(&api));
         checks.extend(pause_checks(&api));
         checks.extend((api.deps.flows)().iter().map(flow_check));
         checks.extend((api.deps.circuits)().iter().map(circuit_check));
@@ -171,6 +173,11 @@ async fn history_loss_check(api: &SharedApi) -> Option<Check> {
 async fn keys_check(api: &SharedApi) -> Option<Check> {
     let warning = api.call_store("list", api.key_expiries.warning().map(Ok)).await.ok()??;
     Some(Check { name: "api_keys".into(), ok: false, detail: warning.into(), took_ms: 0 })
+}
+
+fn clock_check(api: &SharedApi) -> Option<Check> {
+    let detail = describe_clock_step(api.deps.clock.ignored_step_ms()?);
+    Some(Check { name: "clock".into(), ok: false, detail: detail.into(), took_ms: 0 })
 }
 
 /// Reports the number of workers. Without workers nothing is sent, but the node stays ready, because accepted

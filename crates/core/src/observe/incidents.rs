@@ -30,10 +30,11 @@ pub enum IncidentKind {
     HistoryWentBack,
     RequiredMissed,
     ApiKeyExpiring,
+    ClockStepped,
 }
 
 impl IncidentKind {
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         Self::StoreUnavailable,
         Self::StoreLostWrites,
         Self::HeldAfterRestore,
@@ -53,6 +54,7 @@ impl IncidentKind {
         Self::HistoryWentBack,
         Self::RequiredMissed,
         Self::ApiKeyExpiring,
+        Self::ClockStepped,
     ];
 
     #[must_use]
@@ -77,6 +79,7 @@ impl IncidentKind {
             Self::HistoryWentBack => "history_went_back",
             Self::RequiredMissed => "required_missed",
             Self::ApiKeyExpiring => "api_key_expiring",
+            Self::ClockStepped => "clock_stepped",
         }
     }
 
@@ -93,6 +96,7 @@ impl IncidentKind {
                 | Self::WorkerStalled
                 | Self::EncryptionKeyMissing
                 | Self::HistoryDown
+                | Self::ClockStepped
                 | Self::RequiredMissed
                 | Self::HistoryWentBack
         )

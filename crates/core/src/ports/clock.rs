@@ -19,6 +19,14 @@ pub trait Clock: Send + Sync + 'static {
     fn monotonic(&self) -> MonotonicTime;
     /// Returns at or after `until`; immediately if it has passed.
     async fn sleep_until(&self, until: MonotonicTime);
+
+    /// How far the machine's clock is ahead of [`Self::now`], while a step of it [is ignored](crate::steady_clock).
+    fn ignored_step_ms(&self) -> Option<i64> {
+        None
+    }
+
+    /// Follows the machine's clock again.
+    fn accept_step(&self) {}
 }
 
 pub trait Rng: Send + Sync + 'static {
