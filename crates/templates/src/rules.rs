@@ -27,10 +27,12 @@ pub enum RenderRules {
     V5,
     /// A number with an exponent prints as a decimal, and an undefined `zone=` is an error.
     V6,
+    /// A value cannot leave a change of text direction open, and `plural` knows more languages.
+    V7,
 }
 
 impl RenderRules {
-    pub const CURRENT: Self = Self::V6;
+    pub const CURRENT: Self = Self::V7;
 
     #[must_use]
     pub fn is_default(&self) -> bool {
@@ -53,6 +55,9 @@ pub(crate) fn write_value(out: &mut Output, state: &mut State, value: &Value) ->
     }
     let region = regional::region_for_text(state, value);
     let region = region.as_deref();
+    let is_guarded = region.is_some_and(|region| region.rules >= RenderRules::V7);
+    let cleaned = value.as_str().filter(|_| is_guarded).and_then(without_open_direction).map(Value::from);
+    let value = cleaned.as_ref().unwrap_or(value);
     if !region.zip(value.as_str()).is_some_and(|(region, text)| regional::needs_isolation(state, text, region)) {
         return language::write_in_region(out, state, value, region);
     }
@@ -60,6 +65,26 @@ pub(crate) fn write_value(out: &mut Output, state: &mut State, value: &Value) ->
     out.write_str("\u{2068}")?;
     language::write_in_region(out, state, value, region)?;
     Ok(out.write_str("\u{2069}")?)
+}
+
+/// Returns the text without its direction controls if they are not properly paired. They would otherwise reorder the
+/// text that follows, or end the isolation around the value.
+fn without_open_direction(text: &str) -> Option<String> {
+    const END_EMBEDDING: char = '\u{202c}';
+    const END_ISOLATE: char = '\u{2069}';
+    let is_control = |character: &char| matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..=END_ISOLATE);
+    if text.is_ascii() {
+        return None;
+    }
+    let mut expected_ends = Vec::new();
+    let is_nested = text.chars().filter(is_control).all(|control| match control {
+        END_EMBEDDING | END_ISOLATE => expected_ends.pop() == Some(control),
+        _ => {
+            expected_ends.push(if control < '\u{2066}' { END_EMBEDDING } else { END_ISOLATE });
+            true
+        }
+    });
+    (!is_nested || !expected_ends.is_empty()).then(|| text.chars().filter(|character| !is_control(character)).collect())
 }
 
 /// Writes the nulls of a rendered JSON file as `null`.

@@ -17,7 +17,7 @@ const RECORD_ID = "order-42";
 const APP = path.join(folder, "app");
 const RECIPES = "examples/recipes";
 /** Text that a shell, a template literal or a Python string could take for code. */
-const AWKWARD_TEXT = `It's "$HOME" $(echo x) \`echo y\` \${z} {0} %s !! \\n \\ '\\'' å 😀 \u202e\nsecond line true null`;
+const AWKWARD_TEXT = `It's "$HOME" $(echo x) \`echo y\` \${z} {0} %s !! \\n \\ '\\'' å 😀 \u202e\u202c\nsecond line true null`;
 
 const selectLanguage = (page, name) =>
   page.getByRole("group", { name: "Language" }).getByRole("button", { name }).click();

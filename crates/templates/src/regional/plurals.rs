@@ -5,6 +5,7 @@ use minijinja::value::{Kwargs, Value};
 use minijinja::{Error, State};
 
 use super::{charge_and_get_region, decimals, parse_locale};
+use crate::RenderRules;
 use crate::language::data_free_error;
 use crate::strict_filters::ensure_defined;
 
@@ -15,6 +16,26 @@ const CATEGORIES: [(&str, PluralCategory); 6] = [
     ("few", PluralCategory::Few),
     ("many", PluralCategory::Many),
     ("other", PluralCategory::Other),
+];
+
+/// CLDR has rules for the languages on the right, but the library leaves them out. Each uses those of the language on
+/// the left, which are the same, except that the languages of the last row have more forms.
+const SUBSTITUTES: [(&str, &str); 11] = [
+    (
+        "af",
+        "an asa bal bem bez ce cgg dv fur gsw haw jgo jmc kaj kcg kkj kl ksb lg mas mgo nah nd nnh nr ny nyn os pap rof \
+         rwk saq sdh seh sn ss ssy teo tig ts ve vo vun wae xog",
+    ),
+    ("ak", "guw ln mg wa"),
+    ("ar", "ars"),
+    ("en", "io ji yi"),
+    ("fil", "tl"),
+    ("he", "iw"),
+    ("hy", "ff kab"),
+    ("ro", "mo"),
+    ("sat", "iu naq se sma smi smj smn sms"),
+    ("sr", "sh"),
+    ("af", "gv kw lag sgs shi tzm"),
 ];
 
 /// Takes the wordings by category, or `one` and `other` by position. `zero` applies to 0 in every language, and `#`
@@ -38,7 +59,13 @@ pub fn plural(
         wording_for(PluralCategory::Other).ok_or_else(|| data_free_error("`plural` needs a wording for `other`"))?;
     ensure_defined(state, &count)?;
     let count = decimals::parse(&count).map_err(data_free_error)?;
-    let rules = PluralRules::try_new_cardinal((&parse_locale(&region.language)).into());
+    let mut locale = parse_locale(&region.language);
+    let has_language =
+        |(_, languages): &&(&str, &str)| languages.split(' ').any(|code| code == locale.id.language.as_str());
+    if let Some((substitute, _)) = SUBSTITUTES.iter().filter(|_| region.rules >= RenderRules::V7).find(has_language) {
+        locale = parse_locale(substitute);
+    }
+    let rules = PluralRules::try_new_cardinal((&locale).into());
     let category = rules.map_or(PluralCategory::Other, |rules| rules.category_for(&count));
     let zero = wording_for(PluralCategory::Zero).filter(|_| count.absolute.is_zero());
     let wording = zero.or_else(|| wording_for(category)).unwrap_or(other);

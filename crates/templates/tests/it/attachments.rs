@@ -118,7 +118,7 @@ fn characters_that_a_file_name_cannot_have_are_replaced() {
     let dir = dir_with_attachments("x", &[]);
     let catalog = TemplateCatalog::load(dir.path()).unwrap();
     let inputs = template_inputs(&catalog, "t", None, r#"{"order": "2027/0042\\1\u202e"}"#);
-    assert_eq!(render_email(&catalog, &inputs).attachments[0].filename, "Terms 2027_0042_1_.pdf");
+    assert_eq!(render_email(&catalog, &inputs).attachments[0].filename, "Terms 2027_0042_1.pdf");
 }
 
 #[test]

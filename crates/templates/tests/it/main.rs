@@ -144,7 +144,7 @@ pub fn track_clicks(email: &mut EmailMessage, rules: RenderRules) {
 /// Returns the inputs as version 0.3 stored them.
 pub fn with_second_rules(inputs: &RenderInputs) -> RenderInputs {
     let stored = serde_json::to_string(inputs).unwrap();
-    RenderInputs::from_stored(&stored.replace(r#""rules":"v6""#, r#""rules":"v2""#)).unwrap()
+    RenderInputs::from_stored(&stored.replace(r#""rules":"v7""#, r#""rules":"v2""#)).unwrap()
 }
 
 pub fn body_text(message: &RenderedContent) -> &str {

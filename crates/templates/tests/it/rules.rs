@@ -83,7 +83,7 @@ fn null_is_a_value_in_json_but_not_a_word_in_its_strings() {
 fn a_message_accepted_under_the_first_rules_renders_as_it_did() {
     let catalog = single_template(&[("text.txt", "{{ text > 100 }} {{ nothing|string }} {{ day|date('short') }}")]);
     let stored = serde_json::to_string(&template_inputs(&catalog, "t", Some("en-GB"), DATA)).unwrap();
-    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v6""#, "")).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v7""#, "")).unwrap();
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "true None 4/3/27");
 }
 
@@ -213,7 +213,7 @@ fn an_invalid_currency_argument_fails_the_render() {
 fn an_amount_that_was_accepted_under_earlier_rules_is_still_rounded() {
     let catalog = single_template(&[("text.txt", "{{ 1234.5|currency('JPY') }}")]);
     let stored = serde_json::to_string(&template_inputs(&catalog, "t", None, DATA)).unwrap();
-    let inputs = RenderInputs::from_stored(&stored.replace(r#""rules":"v6""#, r#""rules":"v3""#)).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#""rules":"v7""#, r#""rules":"v3""#)).unwrap();
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "¥1,235");
 }
 
@@ -248,7 +248,7 @@ fn exponents_and_an_undefined_zone_change_only_for_messages_with_the_newest_rule
         let catalog = single_template(&[("text.txt", &format!("{{{{ {expression} }}}}"))]);
         let mut inputs = template_inputs(&catalog, "t", Some("en-GB"), data);
         inputs.time_zone = Some("America/New_York".into());
-        let stored = serde_json::to_string(&inputs).unwrap().replace(r#""rules":"v6""#, r#""rules":"v5""#);
+        let stored = serde_json::to_string(&inputs).unwrap().replace(r#""rules":"v7""#, r#""rules":"v5""#);
         let text_of = |inputs| render(&catalog, inputs, ChannelKind::Chat).map(|text| body_text(&text).to_owned());
         let earlier_inputs = RenderInputs::from_stored(&stored).unwrap();
         assert_eq!(text_of(&earlier_inputs).unwrap(), previous, "{expression}");
@@ -256,5 +256,26 @@ fn exponents_and_an_undefined_zone_change_only_for_messages_with_the_newest_rule
             (Err(error), None) => assert!(error.message.contains("`missing`"), "{}", error.message),
             (text, current) => assert_eq!(text.ok().as_deref(), current, "{expression}"),
         }
+    }
+}
+
+#[test]
+fn an_open_override_and_a_rare_plural_change_only_for_messages_with_the_newest_rules() {
+    let data = json!({"open": "Ann\u{202e}", "stray": "Ann\u{2069}", "paired": "\u{202d}+46 70\u{202c}"}).to_string();
+    for (locale, expression, previous, current) in [
+        ("en", "open", "Ann\u{202e}", "Ann"),
+        ("en", "stray", "Ann\u{2069}", "Ann"),
+        ("en", "paired", "\u{202d}+46 70\u{202c}", "\u{202d}+46 70\u{202c}"),
+        ("gsw", "1|plural('Tag', 'Täg')", "Täg", "Tag"),
+        ("se", "2|plural(one='one', two='two', other='other')", "other", "two"),
+        ("mg", "0|plural('one', 'other')", "other", "one"),
+        ("ja", "1|plural('one', 'other')", "other", "other"),
+    ] {
+        let source = format!("{{{{ {expression} }}}}");
+        let catalog = single_template(&[("text.txt", &source), (&format!("{locale}/text.txt"), &source)]);
+        let inputs = template_inputs(&catalog, "t", Some(locale), &data);
+        let stored = serde_json::to_string(&inputs).unwrap().replace(r#""rules":"v7""#, r#""rules":"v6""#);
+        let text_of = |inputs| body_text(&render(&catalog, inputs, ChannelKind::Chat).unwrap()).to_owned();
+        assert_eq!([text_of(&RenderInputs::from_stored(&stored).unwrap()), text_of(&inputs)], [previous, current]);
     }
 }
