@@ -81,6 +81,8 @@ pub struct Row {
     pub(crate) text: String,
     /// The offset in `text` at which each cell ends.
     pub(crate) cell_ends: Vec<usize>,
+    /// The cells that a workbook shows differently from their value, by ascending index.
+    pub(crate) shown_texts: Vec<(usize, String)>,
 }
 
 impl Row {
@@ -102,6 +104,13 @@ impl Row {
         let Some(&end) = self.cell_ends.get(index) else { return "" };
         let start = if index == 0 { 0 } else { self.cell_ends[index - 1] };
         self.text[start..end].trim()
+    }
+
+    /// Returns how a workbook shows a number, if that differs from [`Self::cell`].
+    #[must_use]
+    pub fn shown_text(&self, index: usize) -> Option<&str> {
+        let position = self.shown_texts.binary_search_by_key(&index, |(column, _)| *column).ok()?;
+        Some(&self.shown_texts[position].1)
     }
 
     pub fn cells(&self) -> impl Iterator<Item = &str> {

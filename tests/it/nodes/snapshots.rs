@@ -125,7 +125,7 @@ fn slow_the_loss_of_one_revocation_is_reported() {
     let mut installation = Installation::start(RedisOptions::default());
     let key = installation.post("/v1/keys", "key", &json!({"name": "shop"}));
     installation.redis.query::<String>(&["SAVE"]);
-    installation.post(&format!("/v1/keys/{}/revoke", key["id"].as_str().unwrap()), "revoke", &json!({}));
+    installation.request(|client| client.delete(&format!("/v1/keys/{}", key["id"].as_str().unwrap())));
     installation.restart_redis(false);
     installation.wait_for_report();
 }

@@ -184,7 +184,14 @@ pub(super) fn start_broadcast(run: &SimRun, class: &str, send_plan: BroadcastPla
     let uploading = draft.begin_upload(now).unwrap();
     let encode_row = |row_index: u32| {
         let to = r#"{"email":"ann@example.com"}"#.into();
-        AudienceRow { line: u64::from(row_index) + 2, id: row_id(row_index), to, template_data: "{}".into() }.encode()
+        AudienceRow {
+            line: u64::from(row_index) + 2,
+            id: row_id(row_index),
+            to,
+            template_data: "{}".into(),
+            cell_values: None,
+        }
+        .encode()
     };
     for chunk in 0..CHUNK_COUNT {
         let lines: Vec<String> = (chunk * ROWS_PER_CHUNK..(chunk + 1) * ROWS_PER_CHUNK).map(encode_row).collect();

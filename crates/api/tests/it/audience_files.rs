@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use belfry_test_support::workbook::{sheet_rows, workbook};
+use belfry_core::ports::api_keys::KeyPermission;
+use belfry_test_support::workbook::{sheet_rows, workbook, workbook_with_styles};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -111,4 +112,28 @@ async fn the_upload_and_the_preview_report_how_the_file_was_parsed() {
         (invalid_response.problem().0, invalid_response.error_pointers()),
         (400, vec!["/query/encoding".into(), "/query/decimal".into()])
     );
+}
+
+#[tokio::test]
+async fn slow_a_workbooks_number_prints_as_the_sheet_shows_it_and_compares_as_its_value() {
+    let app = TestApp::new().await;
+    let app = TestApp { api_key: app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await, ..app };
+    let text = "{{ rate }} {{ rate > 0.1 and rate < 0.2 }} {{ total }} {{ total|number * 2 }} {{ debt }} {{ debt < 0 }} {{ plain }}";
+    let files = json!({"meta.toml": "description = 'Rates'\nchannels = ['email']\nlocale = 'en'", "subject.txt": "Rates", "text.txt": text,
+        "sample.json": r#"{"rate": 0.1, "total": 1, "debt": 1, "plain": 1}"#});
+    let saved = app.request(Method::PUT, "/v1/templates/rates").json(&json!({"files": files})).send().await.json();
+    app.request(Method::POST, "/v1/templates/rates/publish").json(&json!({"version": saved["version"]})).send().await;
+    let request = json!({"name": "n", "notification": {"class": "marketing", "template": "rates"}});
+    let path = create_broadcast(&app, "k", &request).await;
+    let styles = r#"<styleSheet><numFmts><numFmt numFmtId="164" formatCode="[$€-2]\ #,##0.00"/>
+        <numFmt numFmtId="165" formatCode="_(* #,##0_);_(* \(#,##0\);_(* &quot;-&quot;_)"/></numFmts><cellXfs>
+        <xf numFmtId="0"/><xf numFmtId="9"/><xf numFmtId="164"/><xf numFmtId="165"/></cellXfs></styleSheet>"#;
+    let cells = [(1, "0.15"), (2, "1234.504"), (3, "-1200"), (0, "2.5")]
+        .map(|(style, value)| format!(r#"<c s="{style}"><v>{value}</v></c>"#));
+    let row = Vec::from_iter(["mia@example.org"].into_iter().chain(cells.iter().map(String::as_str)));
+    let sheet = sheet_rows(&[&["email", "rate", "total", "debt", "plain"], &row]);
+    let file = workbook_with_styles(&[("People", &sheet)], styles);
+    upload_bytes(&app, &format!("{path}/audience"), "application/octet-stream", file).await;
+    let preview = broadcast_action(&app, &path, "preview").await.text;
+    assert!(preview.contains("15% true € 1,234.50 2469.008 (1,200) true 2.5"), "{preview}");
 }

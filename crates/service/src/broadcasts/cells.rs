@@ -15,7 +15,9 @@ pub(super) fn interpret_cells(row: &AudienceRow, formats: &CellFormats, content:
         Ok(Value::Object(members)) => members,
         _ => &[],
     };
-    let values = members.iter().enumerate().filter_map(|(column_index, (name, cell))| {
+    let cell_values = row.cell_values.as_ref().and_then(|values| parse(values.as_bytes()).ok());
+    let values = members.iter().enumerate().filter_map(|(column_index, (name, shown))| {
+        let cell = cell_values.as_ref().and_then(|values| values.member(name)).unwrap_or(shown);
         Some((name.to_string(), interpret_cell(cell.text()?, column_index, formats)?))
     });
     let shared_names =

@@ -161,8 +161,13 @@ async fn validate_notification(
     let mut content = BroadcastContent::from_notification(node, "none")?;
     // The placeholder's devices belong to no app.
     content.app = None;
-    let placeholder_row =
-        AudienceRow { line: 0, id: "anybody".into(), to: PLACEHOLDER_RECIPIENT.into(), template_data: "{}".into() };
+    let placeholder_row = AudienceRow {
+        line: 0,
+        id: "anybody".into(),
+        to: PLACEHOLDER_RECIPIENT.into(),
+        template_data: "{}".into(),
+        cell_values: None,
+    };
     let request = content.build_request(&placeholder_row, None);
     let request = parse(request.as_bytes()).ok()?;
     let no_recipients = StoredRecipients::default();

@@ -22,12 +22,14 @@ pub struct AudienceRow {
     pub to: String,
     /// The row's template data, as a JSON object.
     pub template_data: String,
+    /// The values of the cells that `template_data` has as a workbook shows them, as a JSON object of strings.
+    pub cell_values: Option<String>,
 }
 
 impl AudienceRow {
     /// Returns what takes the place of an erased person's row. It has no address, so every release refuses it.
     pub(crate) fn erased(line: u64) -> Self {
-        Self { line, id: format!("erased {line}"), to: "{}".into(), template_data: "{}".into() }
+        Self { line, id: format!("erased {line}"), to: "{}".into(), template_data: "{}".into(), cell_values: None }
     }
 
     /// Returns what stays in a chunk whose rows have all been skipped, because a chunk cannot be empty.
@@ -43,7 +45,8 @@ impl AudienceRow {
     /// Encodes the row as one line of JSON.
     #[must_use]
     pub fn encode(&self) -> String {
-        format!("[{},\"{}\",{},{}]", self.line, JsonEscaped(&self.id), self.to, self.template_data)
+        let cell_values = self.cell_values.as_ref().map(|values| format!(",{values}")).unwrap_or_default();
+        format!("[{},\"{}\",{},{}{cell_values}]", self.line, JsonEscaped(&self.id), self.to, self.template_data)
     }
 
     /// Returns a string member of `to`.
@@ -65,10 +68,11 @@ impl AudienceRow {
     pub(crate) fn decode(line: &str) -> Option<Self> {
         let node = parse(line.as_bytes()).ok()?;
         let Value::List(parts) = node.value else { return None };
-        let [line_number, id, to, template_data] = &parts[..] else { return None };
+        let [line_number, id, to, template_data, rest @ ..] = &parts[..] else { return None };
+        let cell_values = rest.first().map(|values| values.raw.to_owned());
         let Value::Number(line_number) = line_number.value else { return None };
         let (id, to, template_data) = (id.text()?.to_owned(), to.raw.to_owned(), template_data.raw.to_owned());
-        Some(Self { line: line_number.parse().ok()?, id, to, template_data })
+        Some(Self { line: line_number.parse().ok()?, id, to, template_data, cell_values })
     }
 }
 
@@ -252,6 +256,7 @@ mod tests {
             id: "\"a\"".into(),
             to: r#"{"email":"ann@example.com"}"#.into(),
             template_data: template_data.into(),
+            cell_values: None,
         }
     }
 

@@ -140,7 +140,7 @@ fn read_conditions(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<
 
 fn recipient_row(line: u64, recipient_id: String) -> AudienceRow {
     let to = format!("{{\"recipient\":\"{}\"}}", JsonEscaped(&recipient_id));
-    AudienceRow { line, id: recipient_id, to, template_data: "{}".into() }
+    AudienceRow { line, id: recipient_id, to, template_data: "{}".into(), cell_values: None }
 }
 
 /// Adds a row to `upload` for each subscriber, then completes the upload. An optional class leaves out those who have

@@ -42,6 +42,7 @@ impl CellSplitter {
             is_hidden: false,
             text,
             cell_ends: self.cell_ends[..cell_count + final_cell_count].to_vec(),
+            shown_texts: Vec::new(),
         }
     }
 }

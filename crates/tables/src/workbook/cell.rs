@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use calamine::{DataRef, ExcelDateTime};
+use ssfmt::{FormatOptions, Locale};
 
 use crate::values::number::DecimalMark;
 
@@ -10,6 +11,10 @@ use crate::values::number::DecimalMark;
 const MIN_ROUNDED_NUMBER: f64 = 1e15;
 /// Excel's date serial number for 1 January 10000, the first day that it cannot represent.
 const DATE_SERIAL_LIMIT: f64 = 2_958_466.0;
+/// In a larger number, the smallest change of its bits can show in the decimals.
+const MAX_NUDGED_NUMBER: f64 = 1e11;
+/// Excel accepts no longer number format.
+const MAX_FORMAT_BYTES: usize = 255;
 /// A number format longer than this is not treated as a plain zero-padding format.
 const MAX_PLAIN_FORMAT_BYTES: usize = 32;
 
@@ -27,6 +32,36 @@ pub(super) fn to_text<'v>(value: &'v DataRef<'_>, number_format: &str, decimal_m
         DataRef::DateTime(date_time) => Cow::Owned(format_date_time(date_time)),
         DataRef::Error(error) => Cow::Owned(error.to_string()),
     }
+}
+
+/// Returns a number or a time of day as the sheet shows it, such as `15%` for 0.15. A date has no such text, because its format and its
+/// month names depend on the language of the program that opens the sheet.
+pub(super) fn shown_text(value: &DataRef<'_>, number_format: &str, decimal_mark: DecimalMark) -> Option<String> {
+    let number = match value {
+        DataRef::Int(number) => *number as f64,
+        DataRef::Float(number) => *number,
+        DataRef::DateTime(time) if time.is_duration() || time.as_f64() < 1.0 => time.as_f64(),
+        _ => return None,
+    };
+    let is_unformatted = matches!(number_format, "" | "@") || number_format.eq_ignore_ascii_case("general");
+    if is_unformatted || number_format.len() > MAX_FORMAT_BYTES || !(..MIN_ROUNDED_NUMBER).contains(&number.abs()) {
+        return None;
+    }
+    // The usual way to hide a value, which the library takes for no format.
+    if number_format.bytes().all(|byte| byte == b';') {
+        return Some(String::new());
+    }
+    let mut options = FormatOptions::default();
+    if decimal_mark == DecimalMark::Comma {
+        options.locale = Locale { decimal_separator: ',', thousands_separator: '.', ..options.locale };
+    }
+    // Excel rounds the decimal number, but the library rounds the binary one: 10.075 is stored as 10.07499….
+    let number = if number.abs() < MAX_NUDGED_NUMBER { number * (1.0 + 4.0 * f64::EPSILON) } else { number };
+    let text = ssfmt::format(number, number_format, &options).ok()?;
+    let is_zero = !text.contains(|character| matches!(character, '1'..='9')) && text.contains('0');
+    let text = text.strip_prefix('-').filter(|_| is_zero).unwrap_or(&text);
+    // Accounting formats pad with spaces, to line the column up.
+    Some(text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 fn format_number(number: f64, format: &str) -> String {
@@ -64,5 +99,33 @@ fn format_date_time(date_time: &ExcelDateTime) -> String {
         (true, _) => time,
         (false, (0, 0, 0)) => date,
         (false, _) => format!("{date} {time}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_is_rounded_as_excel_does() {
+        for (number, format, expected) in [
+            (10.075, "$#,##0.00", "$10.08"),
+            (-1.005, "0.00", "-1.01"),
+            (10.074, "0.00", "10.07"),
+            (0.145, "0%", "15%"),
+            (1_999_999.0, "#,##0,,\"M\"", "2M"),
+            (-1.4e-14, "$#,##0.00", "$0.00"),
+            (99_999_999_999.0, "#,##0.00", "99,999,999,999.00"),
+            (4_155_550_123.0, "(000) 000-0000", "(415) 555-0123"),
+            (1_234.0, "00000", "01234"),
+            (3.0, "# ?/?", "3"),
+            (1.5, "# ?/?", "1 1/2"),
+            (1.5, "[h]:mm", "36:00"),
+            (7.0, ";;;", ""),
+        ] {
+            assert_eq!(shown_text(&DataRef::Float(number), format, DecimalMark::Point).unwrap(), expected, "{format}");
+        }
+        assert_eq!(shown_text(&DataRef::Float(1_234.5), "#,##0.00", DecimalMark::Comma).unwrap(), "1.234,50");
+        assert_eq!(shown_text(&DataRef::Float(0.5), "General", DecimalMark::Point), None);
     }
 }

@@ -13,6 +13,7 @@ struct SheetCell {
     column: usize,
     /// `None` if the text alone exceeds the row size limit.
     text: Option<String>,
+    shown_text: Option<String>,
 }
 
 /// Groups a sheet's cells into rows.
@@ -53,14 +54,16 @@ impl<'w, 'f> SheetRows<'w, 'f> {
             let number_format = self.cells.styles().get(style).and_then(|style| style.number_format.as_ref());
             let number_format = number_format.map_or("", |number_format| number_format.format_code.as_str());
             let text = cell::to_text(raw_cell.get_value(), number_format, self.decimal_mark);
-            self.text_bytes += text.len() as u64;
+            let shown_text =
+                cell::shown_text(raw_cell.get_value(), number_format, self.decimal_mark).filter(|shown| *shown != text);
+            self.text_bytes += (text.len() + shown_text.as_ref().map_or(0, String::len)) as u64;
             limits::check_text_bytes(self.text_bytes)?;
             let (row, column) = raw_cell.get_position();
             // Clamp to one column past the limit, which is enough to detect a header that is too wide.
             let column = usize::try_from(column).unwrap_or(usize::MAX).min(MAX_COLUMNS);
             if text.len() > self.max_row_bytes || !text.trim().is_empty() {
                 let text = (text.len() <= self.max_row_bytes).then(|| text.replace("\r\n", "\n"));
-                return Ok(Some(SheetCell { line: u64::from(row) + 1, column, text }));
+                return Ok(Some(SheetCell { line: u64::from(row) + 1, column, text, shown_text }));
             }
         }
         Ok(None)
@@ -84,6 +87,7 @@ impl<'w, 'f> SheetRows<'w, 'f> {
                 Some(text) => {
                     row.cell_ends.resize(cell.column, row.text.len());
                     row.push_cell(&text);
+                    row.shown_texts.extend(cell.shown_text.map(|shown| (cell.column, shown)));
                 }
                 None => is_too_long = true,
             }

@@ -39,7 +39,7 @@ impl JsonRows {
             Value::Text(address) => {
                 let (header, row) = (Header::bare_list(line, "email"), Row::new(line, [&**address]));
                 let (id, to) = builder.build(&row_cells(&header, &row))?;
-                Ok(Some(AudienceRow { line, id, to, template_data: "{}".into() }))
+                Ok(Some(AudienceRow { line, id, to, template_data: "{}".into(), cell_values: None }))
             }
             Value::Object(members) if is_flat(members) => self.parse_flat(line, members, options, builder),
             _ => parse_structured(line, &node, builder),
@@ -83,7 +83,13 @@ impl JsonRows {
         }
         let data_members: Vec<String> =
             data_members.iter().map(|(name, raw)| format!("\"{}\":{raw}", JsonEscaped(name))).collect();
-        Ok(Some(AudienceRow { line, id, to, template_data: format!("{{{}}}", data_members.join(",")) }))
+        Ok(Some(AudienceRow {
+            line,
+            id,
+            to,
+            template_data: format!("{{{}}}", data_members.join(",")),
+            cell_values: None,
+        }))
     }
 
     /// Returns the layout and the data columns of the latest flat record.
@@ -130,7 +136,7 @@ fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> Fil
         None => {}
     }
     let (id, to) = builder.build(&cells)?;
-    Ok(Some(AudienceRow { line, id, to, template_data: template_data.to_owned() }))
+    Ok(Some(AudienceRow { line, id, to, template_data: template_data.to_owned(), cell_values: None }))
 }
 
 /// Adds the members of a record's `to` object to `cells`.

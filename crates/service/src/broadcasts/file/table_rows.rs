@@ -57,13 +57,18 @@ impl TableRows {
             return built.map(|_| None);
         };
         let mut template_data = String::from("{");
+        let mut cell_values = Vec::new();
         for (position, column) in self.data_columns.iter_mut().enumerate() {
             let (comma, cell) = (if position == 0 { "" } else { "," }, unwrap_code(row.cell(column.index)));
             column.profile.observe(row.line, cell);
-            write!(template_data, "{comma}{}{}\"", column.json_prefix, JsonEscaped(cell)).unwrap_or_default();
+            let shown_text = row.shown_text(column.index);
+            cell_values.extend(shown_text.map(|_| format!("{}{}\"", column.json_prefix, JsonEscaped(cell))));
+            let text = JsonEscaped(shown_text.unwrap_or(cell));
+            write!(template_data, "{comma}{}{text}\"", column.json_prefix).unwrap_or_default();
         }
         template_data.push('}');
-        Ok(Some(AudienceRow { line: row.line, id, to, template_data }))
+        let cell_values = (!cell_values.is_empty()).then(|| format!("{{{}}}", cell_values.join(",")));
+        Ok(Some(AudienceRow { line: row.line, id, to, template_data, cell_values }))
     }
 
     pub fn has_opt_out(&self, row: &Row) -> bool {

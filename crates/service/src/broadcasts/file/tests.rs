@@ -37,7 +37,7 @@ fn read_file(file: &str) -> (Vec<RowResult>, AudienceReport) {
 }
 
 fn valid_row(line: u64, id: &str, to: &str, template_data: &str) -> RowResult {
-    Ok(AudienceRow { line, id: id.into(), to: to.into(), template_data: template_data.into() })
+    Ok(AudienceRow { line, id: id.into(), to: to.into(), template_data: template_data.into(), cell_values: None })
 }
 
 fn bad_row(line: u64, field: &str, message: &str) -> RowResult {
