@@ -8,6 +8,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
+use belfry_request::fields::FieldProblem;
 use belfry_templates::stored::{Change, Draft, ListCursor, TemplateRecord, WriteError, publish_warnings};
 
 use self::request::{
@@ -188,6 +189,12 @@ pub async fn publish(
         attempt.leave_unanswered();
         let previous = record.live_version().map(str::to_owned);
         return Ok(Json(PublishedTemplate { name, version, previous, warnings, lint }));
+    }
+    // Any other error may be the sample's. A rollback is never refused.
+    let is_rollback = record.publications.iter().any(|publication| publication.version.as_ref() == Some(&version));
+    if let Some(missing) = lint.iter().find(|finding| finding.rule == "missing_part" && !is_rollback) {
+        let message = format!("cannot be sent on a channel that it lists: {}: {}", missing.file, missing.message);
+        return Err(Problem::invalid(vec![FieldProblem::new("/version", message)]));
     }
     let replaced = record.publications.first().filter(|_| record.live_version() != Some(&version));
     attempt.undo_only(&api, replaced.map(|publication| publication.at).as_slice()).await?;

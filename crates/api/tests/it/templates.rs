@@ -191,6 +191,17 @@ async fn a_template_can_slice_a_name_and_print_the_avatar_of_an_unknown_actor() 
 }
 
 #[tokio::test]
+async fn a_version_that_lacks_the_content_of_a_channel_is_saved_but_not_published() {
+    let app = editor_app().await;
+    let mut files = sms_template_files("Hi");
+    files["meta.toml"] = META_TOML.replace("'sms'", "'sms', 'email'").into();
+    let saved = template_request(&app, Method::PUT, "note", json!({"files": files})).await.json();
+    let response = template_request(&app, Method::POST, "note/publish", json!({"version": saved["version"]})).await;
+    assert_eq!(response.problem(), (422, "invalid".into()));
+    assert!(response.text.contains("an email needs body.md"), "{}", response.text);
+}
+
+#[tokio::test]
 async fn publishing_returns_the_lint_findings() {
     let app = editor_app().await;
     assert_eq!(save_and_publish(&app, "Hi {{ name }}").await["lint"], Value::Null);
