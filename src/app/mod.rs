@@ -396,6 +396,16 @@ impl RunningApp {
         self.frontend.smtp_address
     }
 
+    /// Whether live email has a provider, which may be the outbox.
+    #[must_use]
+    pub fn can_send_email(&self) -> bool {
+        !self.live_config.policy_manager.effective.borrow().lacks_provider(
+            belfry_domain::ChannelKind::Email,
+            "live",
+            "",
+        )
+    }
+
     /// Returns how many operations the store has run, if it is in memory.
     #[must_use]
     pub fn store_operation_count(&self) -> Option<u64> {

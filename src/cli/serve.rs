@@ -227,6 +227,7 @@ async fn print_startup_info(
         },
         key_file: key_file.map(|path| path.display().to_string()),
         has_bootstrap_key: config.bootstrap_key.is_some(),
+        can_send_email: app.can_send_email(),
         roles: app.roles,
     };
     match (context.output.format, config.log.format) {
@@ -253,6 +254,7 @@ pub struct StartupInfo<'a> {
     pub key_file: Option<String>,
     /// Whether a bootstrap key is set in the environment.
     pub has_bootstrap_key: bool,
+    pub can_send_email: bool,
     pub roles: Roles,
 }
 
@@ -304,12 +306,16 @@ impl StartupInfo<'_> {
             (None, None) if self.has_bootstrap_key => ("", format!("${BOOTSTRAP_KEY_ENV_VAR}")),
             (None, None) => (" (with your key in BELFRY_API_KEY)", "$BELFRY_API_KEY".to_owned()),
         };
+        let next_step = if self.can_send_email {
+            let example = curl_example(url, &bearer);
+            format!("Send a notification; repeating the request delivers it only once{key_note}:\n\n{example}")
+        } else {
+            "Email has no provider. To send email, add one under Providers in the dashboard.".to_owned()
+        };
         format!(
             "{}\n\n  Dashboard  {url}/admin{setup_fragment}\n  Outbox     {url}/admin/outbox\n  API        \
-             {url}/v1   (documented at {url}/docs)\n{key_line}\nSend a notification; repeating the request delivers \
-             it only once{key_note}:\n\n{}\n\n",
+             {url}/v1   (documented at {url}/docs)\n{key_line}\n{next_step}\n\n",
             bold(&headline),
-            curl_example(url, &bearer),
         )
     }
 }

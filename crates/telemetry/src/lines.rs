@@ -352,7 +352,7 @@ fn log_started(startup_info: &StartupInfo) {
         key_file,
     } = startup_info;
     let config = config.as_deref().unwrap_or("defaults");
-    let providers = if providers.is_empty() { "outbox".to_owned() } else { providers.join(",") };
+    let providers = if providers.is_empty() { "none".to_owned() } else { providers.join(",") };
     let key_file = key_file.as_deref();
     info!(target: SERVER_TARGET, fact = "started", version, %listen, store, store_at, durability, roles, config,
         providers, key_file,
