@@ -15,6 +15,7 @@ use crate::client::{ScriptCall, WaitFor};
 use crate::codec::{Result, corrupt, reply};
 use crate::keys::hash_owner;
 use crate::replies;
+use crate::script::Script;
 use crate::store::{RedisStore, decimal_arg, signed_arg};
 
 /// Parses a schedule's name and its stored JSON from a reply.
@@ -47,7 +48,9 @@ impl ScheduleStore for RedisStore {
             name.as_bytes().to_vec(),
             decimal_arg(MAX_SCHEDULES as u64),
         ];
-        match replies::parse_i64(&self.run_schedule_script("write", owner, args, WaitFor::Durable).await?)? {
+        // A full server takes no further schedule, but one that it has can still be paused or deleted.
+        let script = self.scripts.schedule.allowing_oom(expected.is_some());
+        match replies::parse_i64(&self.run_schedule_script(script, "write", owner, args, WaitFor::Durable).await?)? {
             reply::CONFLICT => Ok(WriteScheduleResult::Conflict),
             reply::DONE => Ok(WriteScheduleResult::Done),
             reply::LIMIT_REACHED => Ok(WriteScheduleResult::TooMany),
@@ -57,7 +60,9 @@ impl ScheduleStore for RedisStore {
 
     async fn get_schedule(&self, owner: &Owner, name: &str) -> Result<Option<ScheduleRecord>> {
         let args = vec![schedule_key(owner, name).as_bytes().to_vec()];
-        let json = replies::into_string(self.run_schedule_script("find", owner, args, WaitFor::Executed).await?)?;
+        let json = replies::into_string(
+            self.run_schedule_script(&self.scripts.schedule, "find", owner, args, WaitFor::Executed).await?,
+        )?;
         if json.is_empty() { Ok(None) } else { schedules::parse_record(json).map(Some) }
     }
 
@@ -67,7 +72,9 @@ impl ScheduleStore for RedisStore {
         let range_start = after.map_or_else(|| b"-".to_vec(), |after| [b"[", after.as_bytes(), b"\x01"].concat());
         // Fetch one extra entry to learn whether there is another page.
         let args = vec![range_start, decimal_arg(limit + 1)];
-        let entries = replies::into_list(self.run_schedule_script("list", owner, args, WaitFor::Executed).await?)?;
+        let entries = replies::into_list(
+            self.run_schedule_script(&self.scripts.schedule, "list", owner, args, WaitFor::Executed).await?,
+        )?;
         Ok(schedules::build_page(entries.into_iter().map(parse_named_entry).collect::<Result<_>>()?, limit.into()))
     }
 
@@ -78,8 +85,9 @@ impl ScheduleStore for RedisStore {
         }
         let args = vec![signed_arg(now.0), signed_arg(retry_at.0), decimal_arg(limit.clamp(1, MAX_DUE_SCHEDULES))];
         let no_owner = Owner { tenant: String::new(), environment: String::new() };
-        let [next_due, stored_values] =
-            replies::into_array(self.run_schedule_script("due", &no_owner, args, WaitFor::Executed).await?)?;
+        let [next_due, stored_values] = replies::into_array(
+            self.run_schedule_script(&self.scripts.schedule, "due", &no_owner, args, WaitFor::Executed).await?,
+        )?;
         let mut batch =
             DueSchedules { next_due: replies::parse_score(&next_due)?.map(UnixMs), ..DueSchedules::default() };
         for stored_value in replies::into_list(stored_values)? {
@@ -95,6 +103,7 @@ impl ScheduleStore for RedisStore {
 impl RedisStore {
     async fn run_schedule_script(
         &self,
+        script: &Script,
         operation: &str,
         owner: &Owner,
         args: Vec<Vec<u8>>,
@@ -109,7 +118,6 @@ impl RedisStore {
             self.key_names.schedules(b"due"),
             self.key_names.schedules(&owner_index_name),
         ];
-        let script = self.scripts.schedule.allowing_oom(wait_for == WaitFor::Durable);
         let call = ScriptCall { script, keys, args: all_args, wait_for, generation: None };
         let [reply] = replies::into_array(self.run_tracked(call).await?)?;
         Ok(reply)
