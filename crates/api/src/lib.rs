@@ -21,6 +21,7 @@ pub mod integrations;
 pub mod key_audit;
 pub mod key_format;
 pub mod missed;
+mod names;
 pub mod notifications;
 mod offload;
 pub mod openapi;

@@ -69,6 +69,8 @@ warning_codes! {
     // Some applications update profiles only through triggers.
     AddressChanged = "address_changed",
     OptionalClass = "optional_class",
+    // A pause or a key may precede what it names, and dead letters outlive a provider.
+    UnknownName = "unknown_name",
 }
 
 /// Displayed as one member of a Structured Field List (RFC 8941): `code; message="…"`.

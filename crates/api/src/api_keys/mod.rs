@@ -18,6 +18,7 @@ use belfry_admin::key_use::read_last_uses;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::{ApiKey, KeyLimits, KeyPermission, MAX_KEY_PAGE_SIZE};
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_deadline;
 use belfry_domain::UnixMs;
 use belfry_request::fields::{FieldProblem, Problems};
@@ -31,6 +32,7 @@ use utoipa::ToSchema;
 
 use crate::annotations::{KeyProblems, ListProblems, ReadProblems};
 use crate::key_audit::CreatedId;
+use crate::names::{NameKind, unknown_name_warning};
 use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
 use crate::problem::Problem;
 use crate::repeats::RequestAttempt;
@@ -40,6 +42,7 @@ use crate::request::headers::mark_replayed;
 use crate::request::path::Id;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::state::{Api, SharedApi};
+use crate::warnings::WarningHeaders;
 
 /// Maximum length of each list in `only`.
 const MAX_LISTED_NAMES: usize = 100;
@@ -282,8 +285,21 @@ pub async fn create(
         check_new_key(&api, &new_key)?;
     }
     let random_bytes = choose_random_bytes(&api, &attempt, &auth.key, credential, same_as, &new_key).await?;
+    let warnings = unknown_name_warning(lists_unknown_template(&api, &new_key).await?.then_some("template"));
     let (secret, key) = new_key.generate(random_bytes, api.deps.clock.now());
-    store_key(&api, secret, key).await
+    Ok((WarningHeaders(warnings), store_key(&api, secret, key).await?).into_response())
+}
+
+async fn lists_unknown_template(api: &Api, new_key: &NewKey) -> Result<bool, Problem> {
+    let Some(templates) = new_key.only.as_ref().and_then(|limits| limits.templates.as_ref()) else { return Ok(false) };
+    let owner = Owner { tenant: new_key.tenant.clone(), environment: new_key.environment.clone() };
+    let owner = api.call_store("keys", owner.current(&api.platform.vault)).await?;
+    for name in templates {
+        if !NameKind::Template.exists(api, &owner, name).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn credential_of(request: &Request) -> Option<HeaderValue> {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
+use belfry_core::policy::Policy;
 use belfry_domain::UnixMs;
 use belfry_domain::redrive::{RedriveCommand, RedriveCounts, RedriveOptions, RedriveVerdict};
 use belfry_request::caller::Caller;
@@ -19,11 +20,13 @@ use utoipa::ToSchema;
 
 use super::{parse_channel, parse_kind};
 use crate::annotations::{DeadLetterProblems, ListProblems, ReadProblems, RedriveProblems};
+use crate::names::unknown_name_warning;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::request::path::Id;
 use crate::state::SharedApi;
+use crate::warnings::WarningHeaders;
 
 const DEFAULT_RATE: u32 = 100;
 
@@ -161,6 +164,17 @@ impl From<Redrive> for RedriveView {
     }
 }
 
+/// Returns what kind of name in the filter is not configured, if one is not.
+fn find_unknown_name(policy: &Policy, filter: &DeadLetterFilter) -> Option<&'static str> {
+    let is_provider = |name: &String| policy.is_outbox(name) || policy.providers.contains_key(name);
+    let names = [
+        ("class", filter.class.as_ref().is_none_or(|name| policy.classes.contains_key(name))),
+        ("provider", filter.provider.as_ref().is_none_or(is_provider)),
+        ("source", filter.source.as_ref().is_none_or(|name| policy.sources.contains_key(name))),
+    ];
+    names.into_iter().find_map(|(noun, exists)| (!exists).then_some(noun))
+}
+
 fn validate_request(request: NewRedrive, problems: &mut Problems) -> Option<(DeadLetterFilter, RedriveOptions)> {
     let NewRedrive { kind, source, class, channel, reason, since, mut ids, include, canary, rate, provider, until } =
         request;
@@ -208,9 +222,10 @@ pub(crate) async fn create(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     request: Request,
-) -> Result<(StatusCode, Json<RedriveView>), Problem> {
+) -> Result<(StatusCode, WarningHeaders, Json<RedriveView>), Problem> {
     let request_key = idempotency_key(request.headers())?;
     let (filter, options) = api.parse_fields(request, validate_request).await?;
+    let warnings = WarningHeaders(unknown_name_warning(find_unknown_name(&(api.deps.policy)(), &filter)));
     match api
         .call_store(
             "dead_letters",
@@ -218,7 +233,7 @@ pub(crate) async fn create(
         )
         .await?
     {
-        CreateRedriveResult::Done(redrive) => Ok((StatusCode::ACCEPTED, Json((*redrive).into()))),
+        CreateRedriveResult::Done(redrive) => Ok((StatusCode::ACCEPTED, warnings, Json((*redrive).into()))),
         CreateRedriveResult::KeyReused => {
             Err(Problem::new(Code::KeyReused, "This idempotency key was already used for a different redrive."))
         }

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::ports::search::SearchQuery;
 use belfry_request::caller::Caller;
-use belfry_request::fields::Problems;
+use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::Node;
 use belfry_request::object::{Field, RequestObject as _, members, request};
 use belfry_service::deliveries::cancel::CancelPageSummary;
@@ -15,6 +15,7 @@ use super::cancelled_runs::{RunAction, cancel_runs, count_runs, to_cursor, to_ru
 use super::filters::{self, Filter};
 use crate::annotations::BodyProblems;
 use crate::annotations::closed_sets::json_name;
+use crate::names::{NameKind, require_classes};
 use crate::paging::NextPage;
 use crate::problem::Problem;
 use crate::repeats::RequestAttempt;
@@ -157,6 +158,8 @@ pub async fn cancel_many(
 ) -> Result<Json<CancellationPage>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let (cancellation, run_action) = parse_request(&api, &auth.caller, &parse_json(&body.bytes)?)?;
+    require_classes(&api, "/filter/except_classes", &cancellation.query.excluded_classes)?;
+    let query = cancellation.query.clone();
     let dry_run = cancellation.dry_run;
     if dry_run {
         std::mem::take(&mut attempt).leave_unanswered();
@@ -184,6 +187,13 @@ pub async fn cancel_many(
     }
     let run_filter = to_run_filter(&cancellation.query);
     let page_result = cancel_notifications(&api, &attempt, &auth.caller, cancellation).await?;
+    let has_match = !page_result.notifications.is_empty()
+        || page_result.already_cancelled_count + page_result.ended_count > 0
+        || !page.cancelled_triggers.is_empty()
+        || !paused_broadcast_ids.is_empty();
+    if !has_match && query.after.is_none() && page_result.next_cursor.is_none() {
+        require_names(&api, &query).await?;
+    }
     if let RunAction::Count { needs_workflow_message } = run_action
         && (page_result.has_workflow_message || !needs_workflow_message)
     {
@@ -222,6 +232,26 @@ async fn cancel_notifications(
     let selected = SearchQuery { ids: Some(ids), limit: PAGE_SIZE, ..SearchQuery::for_owner(caller.owner()) };
     let summary = api.call_store("apply", deliveries.cancel_page(caller, selected, &[], &reason, false)).await?;
     Ok(CancelPageSummary { next_cursor, ..summary })
+}
+
+/// Refuses a filter that names nothing. Only for one without a match, because a deleted template's messages can be cancelled.
+async fn require_names(api: &Api, query: &SearchQuery) -> Result<(), Problem> {
+    for (kind, name) in [
+        (NameKind::Class, &query.class),
+        (NameKind::Category, &query.category),
+        (NameKind::Brand, &query.brand),
+        (NameKind::Template, &query.template),
+        (NameKind::Workflow, &query.workflow),
+    ] {
+        if let Some(name) = name
+            && !kind.exists(api, &query.owner, name).await?
+        {
+            let noun = kind.noun();
+            let problem = FieldProblem::new(format!("/filter/{noun}"), format!("is not the name of a {noun}"));
+            return Err(Problem::invalid(vec![problem]));
+        }
+    }
+    Ok(())
 }
 
 fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<(BulkCancelRequest, RunAction), Problem> {

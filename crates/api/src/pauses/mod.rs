@@ -5,8 +5,9 @@ use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_core::ports::api_keys::ApiKey;
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::pauses::{PauseId, PauseRecord};
-use belfry_domain::pause::Pause;
+use belfry_domain::pause::{Pause, PauseTarget};
 use belfry_request::fields::FieldProblem;
 use belfry_request::instant::rfc3339;
 use belfry_service::pauses::{NewPause, PauseWithCount, limit_reached_message};
@@ -15,11 +16,16 @@ use utoipa::ToSchema;
 
 use crate::annotations::{ListProblems, PathIdProblems, PauseProblems, closed_sets};
 use crate::key_format::LIVE_ENVIRONMENT;
+use crate::names::{NameKind, unknown_name_warning};
 use crate::problem::{Code, Problem};
 use crate::repeats::RequestAttempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::state::{Api, SharedApi};
+use crate::warnings::WarningHeaders;
+
+/// A pause that spans more environments is not checked for a misspelt name, which takes a read in each.
+const MAX_CHECKED_OWNERS: usize = 16;
 
 /// A stored pause.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -151,14 +157,45 @@ pub async fn put(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     request: Request,
-) -> Result<(StatusCode, Json<PauseView>), Problem> {
+) -> Result<(StatusCode, WarningHeaders, Json<PauseView>), Problem> {
     let tenant = tenant_scope(&auth.key)?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let new_pause = api.deps.pauses.parse(&parse_json(&body.bytes)?, tenant, &auth.key.id).map_err(Problem::invalid)?;
+    let pause = new_pause.pause.clone();
     let saved = api.call_store("pause", api.deps.pauses.set_pause(new_pause, tenant)).await?;
     let saved = saved.ok_or_else(|| Problem::new(Code::TooManyPauses, limit_reached_message()))?;
     let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, Json(PauseView::new(&api, saved.value))))
+    // The pause is in effect even if its names cannot be checked.
+    let unknown_noun = find_unknown_name(&api, &auth.caller.owner(), &pause).await.unwrap_or_default();
+    Ok((status, WarningHeaders(unknown_name_warning(unknown_noun)), Json(PauseView::new(&api, saved.value))))
+}
+
+/// Returns what kind of name in the pause refers to nothing, if one does.
+async fn find_unknown_name(api: &Api, caller: &Owner, pause: &Pause) -> Result<Option<&'static str>, Problem> {
+    let named = match &pause.target {
+        PauseTarget::Template(name) => Some((NameKind::Template, name)),
+        PauseTarget::Workflow(name) => Some((NameKind::Workflow, name)),
+        PauseTarget::Key(id) => {
+            let is_known = api.deps.bootstrap_key.as_ref().is_some_and(|key| key.id == *id)
+                || api.call_store("keys", api.deps.api_keys.find_key_by_id(id)).await?.is_some();
+            return Ok((!is_known).then_some("API key"));
+        }
+        _ if pause.tenant.is_none() => return Ok(None),
+        _ => None,
+    };
+    let key_owners = api.call_store("keys", api.deps.api_keys.list_owners()).await?;
+    let mut owners = (api.deps.policy)().owners(key_owners.into_iter().chain([caller.clone()]));
+    owners.retain(|(tenant, _)| pause.tenant.as_ref().is_none_or(|paused| paused == tenant));
+    let Some((kind, name)) = named.filter(|_| (1..=MAX_CHECKED_OWNERS).contains(&owners.len())) else {
+        return Ok(owners.is_empty().then_some("tenant"));
+    };
+    for (tenant, environment) in owners {
+        let owner = api.call_store("keys", Owner { tenant, environment }.current(&api.platform.vault)).await?;
+        if kind.exists(api, &owner, name).await? {
+            return Ok(None);
+        }
+    }
+    Ok(Some(kind.noun()))
 }
 
 /// List pauses

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::annotations::{ListProblems, RestoreHoldProblems, closed_sets};
+use crate::names::require_classes;
 use crate::paging::{CURSOR_PARAMETER, NextPage};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
@@ -316,6 +317,7 @@ pub async fn cancel(
             cursor,
         ))
     })?;
+    require_classes(&api, "/classes", &classes)?;
     let outcome = api.call_store("apply", api.deps.restore_holds.cancel(&hold_request, &classes, after)).await?;
     Ok(Json(CancelledView::new(outcome)?))
 }

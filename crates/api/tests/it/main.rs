@@ -87,6 +87,7 @@ mod test_tracker;
 mod topic_audiences;
 mod topics;
 mod unit;
+mod unknown_names;
 mod withdrawal_order;
 mod wording;
 mod workflow_authoring;
