@@ -133,12 +133,14 @@ pub async fn run(context: &CommandContext, command: &CategoriesCommand) -> anyho
             }
         }
         CategoriesCommand::Delete(NameArgs { name, server }) => {
-            Client::discover(server, &config)?.delete(&format!("{PATH}/{name}")).await?.error_for_status()?;
+            let client = Client::discover(server, &config)?;
+            let existed = client.delete_existing(&format!("{PATH}/{name}")).await?;
             match context.output.format {
-                Format::Json => print_json_text(&json!({ "deleted": name }).to_string())?,
-                Format::Table => print(&format!("Deleted the category {name}. Its opt-outs remain.\n"))?,
+                Format::Json => print_json_text(&json!({ "deleted": existed.then_some(name) }).to_string())?,
+                Format::Table if existed => print(&format!("Deleted the category {name}. Its opt-outs remain.\n"))?,
+                Format::Table => print("No category has this name; see `belfry categories list`.\n")?,
             }
-            return Ok(Exit::Ok);
+            return Ok(client.exit_after_removal(existed));
         }
     };
     response

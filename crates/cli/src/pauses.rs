@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::CommandContext;
-use super::client::{ApiResponse, Client, ServerArgs};
+use super::client::{ApiResponse, Client, ServerArgs, path_segment};
 use super::exit::{CommandError, Exit};
 use super::terminal::{Format, OutputStyle, format_table, print, print_json_text};
 
@@ -173,9 +173,9 @@ fn format_no_match(active_pauses: &[String]) -> String {
 }
 
 async fn resume(context: &CommandContext, client: &Client, args: &ResumeArgs) -> anyhow::Result<Exit> {
-    let mut active_pauses = Vec::new();
-    let pause_ids = if args.what.starts_with(PauseId::PREFIX) {
-        vec![args.what.clone()]
+    if args.what.starts_with(PauseId::PREFIX) {
+        let usage_error = |_| CommandError::new(Exit::Usage, "expected a pause id: pau_ followed by 24 hex digits");
+        args.what.parse::<PauseId>().map_err(usage_error)?;
     } else {
         // Reject an invalid kind, which would otherwise be reported as not paused.
         match (PAUSE_KINDS.contains(&args.what.as_str()), args.what == KIND_ALL, &args.name) {
@@ -190,17 +190,15 @@ async fn resume(context: &CommandContext, client: &Client, args: &ResumeArgs) ->
                 return Err(CommandError::new(Exit::Usage, message).into());
             }
         }
-        let pause_list: Page<PauseView> = client.get(PAUSES_PATH).await?.error_for_status()?.parse("pauses")?;
-        active_pauses = pause_list.data.iter().map(to_resume_args).collect();
-        let is_target =
-            |pause: &PauseView| pause.what == args.what && pause.name == args.name && pause.tenant == args.tenant;
-        pause_list.data.into_iter().filter(is_target).map(|pause| pause.id).collect()
+    }
+    let pause_list: Page<PauseView> = client.get(PAUSES_PATH).await?.error_for_status()?.parse("pauses")?;
+    let active_pauses = Vec::from_iter(pause_list.data.iter().map(to_resume_args));
+    let is_target = |pause: &PauseView| {
+        pause.id == args.what || pause.what == args.what && pause.name == args.name && pause.tenant == args.tenant
     };
+    let pause_ids = Vec::from_iter(pause_list.data.into_iter().filter(is_target).map(|pause| pause.id));
     for id in &pause_ids {
-        // Validate the id, since it becomes part of a URL.
-        let id: PauseId = id
-            .parse()
-            .map_err(|_| CommandError::new(Exit::Usage, "expected a pause id: pau_ followed by 24 hex digits"))?;
+        let id = path_segment(id);
         client.delete(&format!("{PAUSES_PATH}/{id}")).await?.error_for_status()?;
     }
     match context.output.format {
@@ -208,5 +206,5 @@ async fn resume(context: &CommandContext, client: &Client, args: &ResumeArgs) ->
         Format::Table if pause_ids.is_empty() => print(&format_no_match(&active_pauses))?,
         Format::Table => print(&pause_ids.iter().map(|id| format!("{id} removed\n")).collect::<String>())?,
     }
-    Ok(Exit::Ok)
+    Ok(client.exit_after_removal(!pause_ids.is_empty()))
 }

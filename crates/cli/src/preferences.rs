@@ -195,6 +195,8 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
         }
         PreferencesCommand::Link(args) => create_link(context, &client, &path, args).await,
         PreferencesCommand::Delete(_) => {
+            // Unlike the deletion, this refuses a brand that does not exist.
+            client.get(&path).await?.error_for_status_with_flags(&argument_for_pointer)?;
             client.delete(&path).await?.error_for_status()?;
             match context.output.format {
                 Format::Json => print_json_text(&json!({ "forgotten": recipient }).to_string())?,

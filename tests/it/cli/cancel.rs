@@ -162,7 +162,8 @@ fn cancelling_and_deleting_say_how_many_runs_remain_and_can_end_them() {
     });
     let output = stdout_of("workflows delete w --runs");
     assert!(output.starts_with("w was already deleted\n") && output.contains("runs of 1 trigger"), "{output}");
-    assert_eq!(run_json(dir, &["workflows", "delete", "w"]), json!({"name": "w", "deleted": false}));
+    let output = run(dir, &["workflows", "delete", "w", "--output", "json"], &[]);
+    assert_eq!((output.code, output.stdout.trim()), (3, r#"{"deleted":false,"name":"w"}"#));
 }
 
 /// The progress printed before the command is killed contains the cursor to resume from.

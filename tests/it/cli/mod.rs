@@ -36,6 +36,7 @@ mod transport;
 mod unit;
 mod usage;
 mod vapid;
+mod without_effect;
 mod workflows;
 
 use std::path::Path;

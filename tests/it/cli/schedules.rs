@@ -58,9 +58,9 @@ fn a_schedule_is_set_shown_paused_resumed_and_removed() {
     );
     assert_eq!(run_schedules_json(dir, &["show", "yearly"])["state"], "paused");
     assert_eq!(run_schedules_json(dir, &["resume", "yearly"])["state"], "active");
-    for _ in 0..2 {
-        assert_eq!(run_schedules(dir, &["remove", "yearly"]).stdout, "yearly removed; it will not run again\n");
-    }
+    assert_eq!(run_schedules(dir, &["remove", "yearly"]).stdout, "yearly removed; it will not run again\n");
+    let repeat = run_schedules(dir, &["remove", "yearly"]);
+    assert!(repeat.code == 3 && repeat.stdout.starts_with("No schedule has this name"), "{repeat:?}");
     std::fs::write(dir.join("odd.json"), EMAIL_JSON.replace("receipt", "advert")).unwrap();
     std::fs::write(dir.join("none.json"), "{").unwrap();
     let set_args_with = |cron, zone, file| ["set", "odd", "--cron", cron, "--time-zone", zone, "--notification", file];

@@ -174,7 +174,7 @@ fn a_draft_is_published_rolled_back_and_promoted() {
     expect("workflows show w --draft", 0, "2d");
     expect("workflows publish w", 1, "--force");
     expect("workflows publish w --force", 0, "is live");
-    expect("workflows delete w --draft", 0, "has no draft");
+    expect("workflows delete w --draft", 3, "has no draft");
     expect("workflows versions w", 0, &first);
     expect(&format!("workflows publish w --version {first}"), 0, &first);
     expect("promote --from live --to test --dry-run", 0, "\"duration\": \"1d\"");

@@ -160,7 +160,8 @@ pub async fn run(context: &CommandContext, command: &BroadcastCommand) -> anyhow
         }
         BroadcastCommand::Show { args, all } => {
             let client = connect(&args.server)?;
-            print_with_results(context, &client, &client.fetch(args.id).await?, *all).await
+            print_with_results(context, &client, &client.fetch(args.id).await?, *all).await?;
+            Ok(Exit::Ok)
         }
         BroadcastCommand::Watch(args) => {
             let client = connect(&args.server)?;

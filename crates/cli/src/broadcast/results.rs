@@ -16,6 +16,7 @@ use crate::terminal::{Format, print, print_json_text};
 /// Without `--all`, counting stops after about this many messages.
 const MAX_COUNTED_MESSAGES: u64 = 20_000;
 
+/// Returns [`Exit::Findings`] if no wanted message has been sent or still can be.
 pub(super) async fn print_with_results(
     context: &CommandContext,
     client: &BroadcastClient,
@@ -26,6 +27,9 @@ pub(super) async fn print_with_results(
     let mut progress = Progress::new("messages", None);
     let results = count_results(client, &broadcast.id, counts_all, &mut progress).await;
     progress.finish();
+    let has_missed_all = results
+        .as_ref()
+        .is_ok_and(|results| results.missed > 0 && results.missed + results.not_wanted == total(results));
     match (results, context.output.format) {
         // The history database may be unavailable.
         (Err(error), _) => {
@@ -39,7 +43,7 @@ pub(super) async fn print_with_results(
         }
         (Ok(results), Format::Table) => print(&(format_broadcast(&broadcast) + &format_results(&broadcast, &results)))?,
     }
-    Ok(Exit::Ok)
+    Ok(if has_missed_all { Exit::Findings } else { Exit::Ok })
 }
 
 async fn count_results(

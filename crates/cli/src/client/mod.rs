@@ -220,6 +220,19 @@ impl Client {
         self.call(&Request::from_path(Method::DELETE, path)).await
     }
 
+    /// Deletes what is at `path`, and returns whether it existed. The server's answer does not tell.
+    pub async fn delete_existing(&self, path: &str) -> Result<bool, CommandError> {
+        let existed = self.get(path).await?.status != 404;
+        self.delete(path).await?.error_for_status()?;
+        Ok(existed)
+    }
+
+    /// Returns the exit code of a removal. A misspelt name must not pass for success, but the repeat of a command that has
+    /// an idempotency key finds nothing either.
+    pub const fn exit_after_removal(&self, existed: bool) -> Exit {
+        if existed || self.idempotency_key.is_some() { Exit::Ok } else { Exit::Findings }
+    }
+
     pub async fn put(&self, path: &str, body: String) -> Result<ApiResponse, CommandError> {
         self.call(&Request::from_path(Method::PUT, path).json_text(body)).await
     }

@@ -102,12 +102,14 @@ pub async fn run(context: &CommandContext, config: &CliConfig, command: &Destina
                 .print(context, "a destination", |stored| format_destinations(context, std::slice::from_ref(stored)))
         }
         DestinationsCommand::Delete(args) => {
-            connect(&args.owner)?.delete(&args.path()).await?.error_for_status()?;
+            let client = connect(&args.owner)?;
+            let existed = client.delete_existing(&args.path()).await?;
             match context.output.format {
-                Format::Json => print_json_text(&json!({"deleted": args.destination}).to_string())?,
-                Format::Table => print(&format!("Deleted the destination {}.\n", args.destination))?,
+                Format::Json => print_json_text(&json!({"deleted": existed.then_some(&args.destination)}).to_string())?,
+                Format::Table if existed => print(&format!("Deleted the destination {}.\n", args.destination))?,
+                Format::Table => print("The recipient has no destination with this name.\n")?,
             }
-            Ok(Exit::Ok)
+            Ok(client.exit_after_removal(existed))
         }
     }
 }

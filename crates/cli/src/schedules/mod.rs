@@ -118,16 +118,13 @@ pub async fn run(context: &CommandContext, command: &SchedulesCommand) -> anyhow
         SchedulesCommand::Resume(args) => post_action(context, &client_for(&args.server)?, &args.name, "resume").await,
         SchedulesCommand::Remove(args) => {
             let (client, path) = (client_for(&args.server)?, schedule_path(&args.name)?);
-            // Removal is idempotent, but warn: a mistyped name must not look as if a running schedule had been stopped.
-            if client.get(&path).await?.status == 404 {
-                eprintln!("No schedule has this name; see `belfry schedules list`");
-            }
-            client.delete(&path).await?.error_for_status()?;
+            let existed = client.delete_existing(&path).await?;
             match context.output.format {
-                Format::Json => print_json_text(&json!({ "removed": args.name }).to_string())?,
-                Format::Table => print(&format!("{} removed; it will not run again\n", args.name))?,
+                Format::Json => print_json_text(&json!({ "removed": existed.then_some(&args.name) }).to_string())?,
+                Format::Table if existed => print(&format!("{} removed; it will not run again\n", args.name))?,
+                Format::Table => print("No schedule has this name; see `belfry schedules list`\n")?,
             }
-            Ok(Exit::Ok)
+            Ok(client.exit_after_removal(existed))
         }
     }
 }

@@ -220,6 +220,7 @@ fn print_result(
             eprintln!("belfry: the notification was accepted, but its status could not be read: {error}");
             (accept_response, error.exit)
         }
+        None if accept_response.body["state"] == "suppressed" => (accept_response, Exit::Failed),
         None => (accept_response, Exit::Ok),
     };
     if context.output.format == Format::Json {

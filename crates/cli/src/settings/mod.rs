@@ -139,7 +139,7 @@ pub async fn run(context: &CommandContext, command: &SettingsCommand) -> anyhow:
             client.delete(&entry_path(entry)).await?.error_for_status()?;
             print_new_warnings(&client, &before).await;
             print_result(json!({"deleted": entry.to_string()}), format_deletion(entry, &before))?;
-            Ok(Exit::Ok)
+            Ok(client.exit_after_removal(before.find(entry).is_some_and(|entry| entry.etag.is_some())))
         }
         SettingsCommand::Check(CheckArgs { name, server }) if let Some(sender) = name.strip_prefix("senders.") => {
             let check = check_sender(&connect(server)?, sender).await?;

@@ -108,6 +108,9 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
         return Err(CommandError::new(Exit::Usage, format!("{} has no template `{name}`", folder.display())).into());
     }
     templates.retain(|name, _| args.names.is_empty() || args.names.contains(name));
+    if templates.is_empty() {
+        return Err(CommandError::new(Exit::Usage, format!("{} has no templates", folder.display())).into());
+    }
     let client = connect(context, &args.server)?;
     let mut results = Vec::new();
     for (name, files) in &templates {
@@ -135,7 +138,6 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
     }
     match context.output.format {
         Format::Json => print_json(&json!({ "templates": results }))?,
-        Format::Table if results.is_empty() => print(&format!("{} has no templates\n", folder.display()))?,
         Format::Table if has_errors => print("Nothing was published, and the changes are drafts. Fix the errors.\n")?,
         Format::Table => {}
     }

@@ -4,7 +4,6 @@ mod import;
 
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use clap::{Args, Subcommand};
-use reqwest::StatusCode;
 use serde_json::json;
 
 use super::CommandContext;
@@ -256,15 +255,13 @@ async fn set_muted(context: &CommandContext, client: &Client, args: &MuteArgs, i
 
 async fn delete(context: &CommandContext, client: &Client, topic: &str) -> anyhow::Result<Exit> {
     let path = format!("/v1/topics/{}", path_segment(topic));
-    // Deleting is idempotent, but a mistyped name must not look as if a topic had been deleted.
-    let existed = client.get(&path).await?.status != StatusCode::NOT_FOUND;
-    client.delete(&path).await?.error_for_status()?;
+    let existed = client.delete_existing(&path).await?;
     match context.output.format {
         Format::Json => print_json(&json!({"name": topic, "deleted": existed}))?,
         Format::Table if existed => print(&format!("{topic} deleted\n"))?,
         Format::Table => print("no topic has this name; see `belfry topics list`\n")?,
     }
-    Ok(Exit::Ok)
+    Ok(client.exit_after_removal(existed))
 }
 
 async fn send(context: &CommandContext, client: &Client, args: &SendArgs) -> anyhow::Result<Exit> {

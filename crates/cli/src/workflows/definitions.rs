@@ -190,5 +190,5 @@ pub async fn delete(context: &CommandContext, client: &Client, args: &DeleteArgs
     } else if runs_remaining > 0 {
         print(&format!("{remark} To end them, run this command again with --runs.\n"))?;
     }
-    Ok(Exit::Ok)
+    Ok(client.exit_after_removal(existed || runs_remaining + runs_cancelled > 0))
 }
