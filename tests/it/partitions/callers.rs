@@ -73,7 +73,10 @@ fn make_request(site: &Site, name: String, rng: &mut SplitMix64) -> Intent {
         Kind::Cancelled => {
             let id = post("/v1/notifications", scheduled_email(&name, "receipt", 4))["id"].clone();
             let path = format!("/v1/notifications/{}/cancel", id.as_str().unwrap());
-            site.request(node, |client| client.post(&path, &format!("cancel/{name}"), &json!({}))).json()
+            let mut response =
+                site.request(node, |client| client.post(&path, &format!("cancel/{name}"), &json!({}))).json();
+            response["id"] = id;
+            response
         }
         Kind::Trigger => post("/v1/workflows/offer/trigger", trigger(&name)),
         Kind::OptOut => {

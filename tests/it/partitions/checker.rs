@@ -81,6 +81,7 @@ impl<'a> Checker<'a> {
         let Self { lost_count, doubled_count, violations, .. } = self;
         println!("{} intents: {lost_count} lost and reported, {doubled_count} doubled by two primaries", intents.len());
         assert!(intents.len() > 50, "the callers made only {} requests", intents.len());
+        assert!(intents.iter().any(|intent| intent.response["cancelled"].get(0).is_some()), "nothing was cancelled");
         let summary = |(rule, cases): (&Rule, &Vec<String>)| format!("{rule:?}, {} times: {}\n", cases.len(), cases[0]);
         assert!(violations.is_empty(), "{}", violations.iter().map(summary).collect::<String>());
         lost_count
@@ -98,7 +99,7 @@ impl<'a> Checker<'a> {
 
     /// Returns the delivery or the opt-out, or the run if it has no message. `None` if the store does not have it.
     fn wait_for_result(&self, intent: &Intent) -> Option<Value> {
-        let mut id = intent.response["id"].as_str()?.to_owned();
+        let mut id = intent.response["id"].as_str().unwrap().to_owned();
         if intent.kind == Kind::OptOut {
             let request = json!({"channel": "email", "address": address(&intent.name)});
             return self.site.post(0, "/v1/suppressions/check", "check", &request)["data"].get(0).cloned();
@@ -143,13 +144,21 @@ impl<'a> Checker<'a> {
 
     fn check_intent(&mut self, intent: &Intent, result: Option<Value>) {
         let copies = self.site.sink.received_emails(&intent.name);
-        let describe = || format!("{} ({:?}) arrived {} times: {result:?}", intent.name, intent.kind, copies.len());
+        let describe = || {
+            format!(
+                "{} ({:?}) arrived {} times: {result:?}, after {}",
+                intent.name,
+                intent.kind,
+                copies.len(),
+                intent.response
+            )
+        };
         let record = result.clone().unwrap_or_default();
-        let was_cancelled = intent.response["deliveries"][0]["state"] == "cancelled";
+        let was_cancelled = intent.response["cancelled"].get(0).is_some();
         let is_kept = match (intent.kind, record["state"].as_str()) {
             (Kind::OptOut, _) => result.is_some(),
             (Kind::Cancelled, _) if was_cancelled => record["state"] == "cancelled" && copies.is_empty(),
-            (Kind::Cancelled, _) => true,
+            (Kind::Cancelled, _) => intent.response["cancelled"].is_array() && result.is_some(),
             (_, Some("accepted")) => !copies.is_empty(),
             (Kind::Marketing | Kind::Trigger, Some("unknown")) => true,
             (Kind::Trigger, Some("failed")) => {
