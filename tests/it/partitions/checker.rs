@@ -106,9 +106,10 @@ impl<'a> Checker<'a> {
         }
         if intent.kind == Kind::Trigger {
             let run = self.wait_for(&intent.name, || {
-                let run = self.site.get(&format!("/v1/triggers/{id}/runs")).unwrap()["data"][0].clone();
-                if run["ended_at"].is_string() { Ok(run) } else { Err(run) }
-            });
+                let Some(runs) = self.site.get(&format!("/v1/triggers/{id}/runs")) else { return Ok(None) };
+                let run = runs["data"][0].clone();
+                if run["ended_at"].is_string() { Ok(Some(run)) } else { Err(run) }
+            })?;
             let Some(notification) = run["steps"][1]["notification"].as_str() else { return Some(run) };
             id = notification.to_owned();
         }
@@ -144,13 +145,11 @@ impl<'a> Checker<'a> {
 
     fn check_intent(&mut self, intent: &Intent, result: Option<Value>) {
         let copies = self.site.sink.received_emails(&intent.name);
+        let Intent { name, kind, response, acknowledged_at } = intent;
         let describe = || {
             format!(
-                "{} ({:?}) arrived {} times: {result:?}, after {}",
-                intent.name,
-                intent.kind,
-                copies.len(),
-                intent.response
+                "{name} ({kind:?}) got {response} at {acknowledged_at}, and arrived {} times: {result:?}",
+                copies.len()
             )
         };
         let record = result.clone().unwrap_or_default();

@@ -41,6 +41,7 @@ pub struct Route {
     /// A dashboard session that matches none of these is refused, whatever its role.
     pub session_grants: Vec<SessionGrant>,
     pub is_send: bool,
+    pub(crate) is_stop: bool,
     pub(crate) region: Region,
     pub(crate) is_on_every_node: bool,
     /// Set for every documented write.
@@ -60,6 +61,7 @@ impl Route {
             query_parameters: None,
             session_grants: Vec::new(),
             is_send: false,
+            is_stop: false,
             region: Region::Local,
             is_on_every_node: false,
             repeat: None,
@@ -115,6 +117,11 @@ impl Route {
     /// Marks a way of sending, whose duplicates and refusals the dashboard's overview counts.
     pub(super) fn sends(self) -> Self {
         Self { is_send: true, ..self }
+    }
+
+    /// Marks a way of stopping that also succeeds if it finds nothing.
+    pub(super) fn stops(self) -> Self {
+        Self { is_stop: true, ..self }
     }
 
     /// Declares why a write needs no receipt.

@@ -61,7 +61,7 @@ operations! {
         restricted(Read, EachMessage);
     notifications::lists::search => Tenant, allow(Support), repeat(NoEffect);
     notifications::cancel => Tenant, allow_audited(Support), recorded_then_rerun(key::<CanSend>);
-    notifications::cancellations::cancel_many => Tenant, allow_audited(Operate), recorded(key::<CanSend>);
+    notifications::cancellations::cancel_many => Tenant, stops(), allow_audited(Operate), recorded(key::<CanSend>);
     missed::read => Local, query(missed::PARAMETERS), allow(View);
     engagement::read => Local, query(engagement::PARAMETERS), allow(View), restricted(Read, Nothing);
 
@@ -74,7 +74,8 @@ operations! {
     workflows::events::send => Tenant, allow_audited(Edit), allow_audited(Operate), repeat(Deduplicated),
         restricted(Send, Workflow);
     // The handler limits editors to their own tests.
-    workflows::triggers::cancel => Tenant, allow_audited(Edit), allow_audited(Operate), recorded(key::<CanSend>),
+    workflows::triggers::cancel => Tenant, stops(), allow_audited(Edit), allow_audited(Operate),
+        recorded(key::<CanSend>),
         restricted(Send, Workflow);
     workflows::definitions::list => Local, allow(View);
     workflows::definitions::read => Local, query(workflows::definitions::READ_PARAMS), allow(View);
@@ -189,7 +190,7 @@ operations! {
     inbox::actions::delete => Recipient, repeat(Irreversible);
     inbox::actions::mark_all => Recipient, recorded(key_or_token::<OwnInbox>);
     inbox::actions::snooze => Recipient, recorded(key_or_token::<OwnInbox>);
-    inbox::withdrawal::withdraw => Deferred, recorded(key::<CanSend>);
+    inbox::withdrawal::withdraw => Deferred, stops(), recorded(key::<CanSend>);
 
     // Suppressions
     suppressions::put => Tenant, allow_audited(Operate), recorded_then_rerun(key::<CanSend>);

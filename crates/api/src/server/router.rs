@@ -6,7 +6,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::Request;
 use axum::handler::Handler;
-use axum::response::IntoResponse as _;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, MethodRouter};
 use belfry_admin::Admin;
 
@@ -67,6 +68,16 @@ impl Endpoint {
     }
 
     pub(crate) fn run(self, api: &SharedApi, request: Request) -> ResponseFuture {
+        let response = self.dispatch(api, request);
+        match self {
+            Self::Route(route, _) if route.repeat.is_some() && !route.is_send => {
+                Box::pin(confirm_absence(Arc::clone(api), route, response))
+            }
+            _ => response,
+        }
+    }
+
+    fn dispatch(self, api: &SharedApi, request: Request) -> ResponseFuture {
         match (self, &api.admin) {
             (Self::Route(route, Some(middleware)), Some(admin)) => {
                 middleware(Arc::clone(api), Arc::clone(admin), request, route)
@@ -76,6 +87,19 @@ impl Endpoint {
             (Self::NotFound, _) => refuse(Code::NotFound, "No endpoint exists at this path."),
         }
     }
+}
+
+/// A write that finds nothing stores nothing, so it would also get its answer from a Redis primary that is cut off, and
+/// lacks what its successor has accepted. Its caller would then give up on a message that is still sent.
+async fn confirm_absence(api: SharedApi, route: &'static Route, response: ResponseFuture) -> Response {
+    let pin = api.platform.loss_gate.pin_servers();
+    let response = response.await;
+    if (response.status() == StatusCode::NOT_FOUND || route.is_stop && response.status().is_success())
+        && let Err(problem) = api.call_store("confirm", pin.confirm(api.deps.deliveries.wait_until_durable())).await
+    {
+        return problem.into_response();
+    }
+    response
 }
 
 fn refuse(code: Code, detail: &'static str) -> ResponseFuture {
