@@ -241,7 +241,11 @@ impl Stores {
                         store.spawn_installation_monitor();
                         // Append the limitations to the durability text, so that readiness, `status` and the dashboard
                         // show them for as long as the node runs.
-                        for limitation in store.server_limitations().await {
+                        let mut limitations = store.server_limitations().await;
+                        if settings.durability == Durability::Auto {
+                            limitations.extend(store.replication_advice().await);
+                        }
+                        for limitation in limitations {
                             durability = format!("{durability} {limitation}.");
                         }
                     }
@@ -496,9 +500,10 @@ fn client_settings(config: &RedisConfig) -> anyhow::Result<RedisClientSettings> 
 fn describe_durability(durability: Durability) -> String {
     match durability {
         Durability::Auto => {
-            "Every response waits until Redis has the write in memory, and for any replicas that are in sync. Under \
-             Sentinel or on a Cluster, one failure or split then loses no acknowledged write. If a server without a \
-             replica crashes, it loses what was not on disk (about one second of writes with appendfsync everysec)."
+            "Every response waits until Redis has the write in memory, and for any replicas that are in sync. With such \
+             a replica under Sentinel or in a Cluster, one failure loses no acknowledged write. Otherwise a crash loses \
+             what was not on disk (about one second of writes with appendfsync everysec; everything since the last \
+             snapshot without appendonly)."
                 .into()
         }
         Durability::Ack => {

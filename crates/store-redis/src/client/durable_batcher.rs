@@ -186,7 +186,10 @@ async fn run_batch(
         Err(error) => batch.into_iter().for_each(|request| send_reply(request, Err(error.clone()))),
         Ok(mut replies) => {
             let durability_result = check_durable(replies.pop(), replies.pop(), method, replica_count);
-            if let (DurabilityMethod::Replicas, Ok(()) | Err(RedisErrorKind::NotDurable)) = (method, &durability_result)
+            if let (
+                DurabilityMethod::Replicas,
+                Ok(()) | Err(RedisErrorKind::NotDurable | RedisErrorKind::NotPermitted(_)),
+            ) = (method, &durability_result)
             {
                 server.replicas.record_wait(started_at, durability_result.is_ok());
             }

@@ -318,7 +318,8 @@ impl RedisErrorKind {
             Self::NotPrimary => "the server is not a primary; looking for the primary",
             Self::NoServer => "no known server serves this key",
             Self::LacksReplicas => {
-                "a replica that writes must wait for is missing or cut off; see docs/redis.md#partitions"
+                "too few of its replicas confirm writes, and no majority of the sentinels or primaries has given up the \
+                 others; see docs/redis.md#partitions"
             }
             Self::NotDurable => "the record was written, but is not yet as durable as store.redis.durability requires",
             Self::Unsupported(reason) => reason,

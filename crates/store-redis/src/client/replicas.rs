@@ -60,6 +60,11 @@ impl ReplicaStatus {
         state.requirement = Some(requirement);
     }
 
+    /// Whether the latest wait has failed.
+    pub fn is_failing(&self) -> bool {
+        self.lock().failing.is_some()
+    }
+
     /// Whether the primary has too few replicas for the configured durability.
     pub fn are_lacking(&self) -> bool {
         self.lock()

@@ -164,7 +164,7 @@ impl ServerMap {
                 Some(reports) => reports.required_count(&view).max(previous_count.unwrap_or(0)),
             },
         };
-        if count > 0 && previous_count.unwrap_or(0) == 0 {
+        if count > 0 && (previous_count.unwrap_or(0) == 0 || node.server.replicas.is_failing()) {
             // Finds out whether the command is allowed.
             node.query(redis::cmd("WAIT").arg(0).arg(1).to_owned(), deadline).await?;
         }

@@ -99,6 +99,8 @@ async fn slow_under_sentinel_a_write_waits_for_each_replica_until_most_sentinels
     group.sentinels[1].signal(Signal::CONT);
     retry_until_ok(REDIS_TIMEOUT, async || script_client.add("second", WaitFor::Durable).await).await;
     assert_eq!(group.servers[1].query::<usize>(&["SISMEMBER", "test:{s}:set", "second"]), 1);
+    group.servers[0].query::<String>(&["ACL", "SETUSER", "default", "-wait"]);
+    retry_until_ok(REDIS_TIMEOUT, async || script_client.add("third", WaitFor::Durable).await).await;
 }
 
 /// Another connection wrote the value, so waiting for the reader's own last write would not make that value durable.
