@@ -73,8 +73,13 @@ fn make_request(site: &Site, name: String, rng: &mut SplitMix64) -> Intent {
         Kind::Cancelled => {
             let id = post("/v1/notifications", scheduled_email(&name, "receipt", 4))["id"].clone();
             let path = format!("/v1/notifications/{}/cancel", id.as_str().unwrap());
-            let mut response =
-                site.request(node, |client| client.post(&path, &format!("cancel/{name}"), &json!({}))).json();
+            let cancel = |node| site.request(node, |client| client.post(&path, &format!("cancel/{name}"), &json!({})));
+            let mut response = cancel(node);
+            // The last release answers from a primary that is cut off.
+            if response.status == 404 && site.has_older_nodes {
+                response = cancel(node + 1);
+            }
+            let mut response = response.json();
             response["id"] = id;
             response
         }

@@ -62,7 +62,8 @@ impl<'a> Faults<'a> {
         }
         while !faults.is_empty() {
             let fault = faults.swap_remove(self.choose(faults.len()));
-            self.wait_seconds(1..4);
+            // The promise is for one failure at a time, and a node takes two checks to count a replica again.
+            self.wait_seconds(3..5);
             println!("{}: {fault:?}", jiff::Timestamp::now());
             self.cause(fault);
             self.site.redis.wait_until_healthy();

@@ -176,7 +176,11 @@ impl Redis {
 
     fn is_healthy(&self) -> bool {
         let primaries = self.primaries();
-        let replica_count = |index: &usize| self.servers[*index].replication_info().matches("state=online").count();
+        // After a cut, a replica stays online while its connection waits to retransmit.
+        let is_following =
+            |line: &&str| line.contains("state=online") && (line.ends_with("lag=0") || line.ends_with("lag=1"));
+        let replica_count =
+            |index: &usize| self.servers[*index].replication_info().lines().filter(is_following).count();
         let is_replicated = primaries.len() == self.primary_count()
             && primaries.iter().map(replica_count).sum::<usize>() == self.servers.len() - primaries.len();
         let knows_cluster = |server: &Server| {

@@ -135,6 +135,7 @@ pub struct Site {
     pub nodes: Vec<Node>,
     pub redis: Redis,
     pub durability: Durability,
+    pub has_older_nodes: bool,
     pub sink: SmtpSink,
     postgres: PostgresServer,
     database_host: Host,
@@ -164,7 +165,8 @@ impl Site {
         let sink = database_host.run(SmtpSink::start);
         let nodes =
             Vec::from_iter((0..NODE_COUNT).map(|_| Node::start(network.add_host(), program, &store_config, &sink)));
-        let site = Self { nodes, redis, durability, sink, postgres, database_host, _network: network };
+        let has_older_nodes = program != self::program();
+        let site = Self { nodes, redis, durability, has_older_nodes, sink, postgres, database_host, _network: network };
         site.wait_until_ready();
         site
     }
