@@ -248,6 +248,7 @@ class Preferences(WorkspaceDefaults, total=False):
 
 
 class ImportedRecipient(InlineRecipient, total=False):
+    first_name_only: bool | None
     devices: Sequence[ImportedDevice]
     preferences: Preferences
 
