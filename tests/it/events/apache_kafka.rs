@@ -52,7 +52,7 @@ fn partitions_move_to_a_new_node_and_from_a_killed_one_with_both_group_protocols
         let broker = Broker::start("kafka4", |port| port);
         let store = RedisServer::start_default();
         let sink = SmtpSink::start();
-        let store_config = store.store_config();
+        let store_config = format!("[store]\nkind = 'redis'\nredis.url = '{}'\n", store.url());
         let config = config(&broker.url(), &format!("properties = ['group.protocol={protocol}']"));
         let server_dir = ServerDir::with_store(&store_config, sink.address, &config);
         write_small_template(&server_dir);
