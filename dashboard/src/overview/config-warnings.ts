@@ -18,22 +18,19 @@ const SCREENS_BY_KEY: [RegExp, string][] = [
 ];
 
 /** The server's warning about unsubscribe links, with the classes that have them. */
-const PUBLIC_URL_WARNING = /^http\.public_url is not (set|https): emails of (.+?) have /;
+const PUBLIC_URL_WARNING = /^http\.public_url is not https: emails of (.+?) have /;
 
 /** `recent` has the counters of the last minutes. */
 export function adviceFor({ text, isSerious }: ConfigWarning, recent: Counters): WarningAdvice {
   const screen = SCREENS_BY_KEY.find(([key]) => key.test(text))?.[1];
-  const [, lacking, classList] = PUBLIC_URL_WARNING.exec(text) ?? [];
+  const [, classList] = PUBLIC_URL_WARNING.exec(text) ?? [];
   if (!classList) return { text: `Configuration: ${text}`, isUrgent: isSerious, screen };
 
-  // Every installation with a first email provider has this warning, but it harms nobody until such a message is sent.
+  // This harms nobody until such a message is sent.
   const classes = classList.split(", ");
   const isUrgent = sumCounters(withIntakeOf(recent, "live"), ...classes.map((name) => `in/${name}`)) > 0;
   const emails = `${new Intl.ListFormat("en", { type: "disjunction" }).format(classes)} email`;
-  const consequence =
-    lacking === "set"
-      ? `The public URL is not set, so recipients cannot use the unsubscribe link in ${emails}.`
-      : `The public URL is not HTTPS, so ${emails} lacks the one-click unsubscribe that mailbox providers require.`;
+  const consequence = `The public URL is not HTTPS, so ${emails} lacks the one-click unsubscribe that mailbox providers require.`;
   const urgency = isUrgent ? "Messages of such a class are being sent." : "Other email is not affected.";
   return { text: `${consequence} ${urgency}`, isUrgent, screen };
 }

@@ -136,9 +136,8 @@ async function codes({ api, send, page, until, open, sees, enter, act, picture }
   assert(!(await page.locator("body").innerText()).includes(code));
   assert((await api("POST", "/v1/codes/check", { ...holder, code })).valid);
 
-  await api("POST", "/v1/codes", { recipient: "ida", purpose: "login", to: { phone: "+46701234567" } });
-  await enter("Recipient, phone", "ida");
-  await sees("Blocked: ");
+  const abroad = { recipient: "ida", purpose: "login", to: { phone: "+46701234567" } };
+  await assert.rejects(api("POST", "/v1/codes", abroad), /countries/);
 
   await api("PUT", "/v1/recipients/hal/block", { reason: "The account was taken over." });
   await enter("Recipient, phone", "hal");

@@ -36,6 +36,7 @@ async function mailServer(listening) {
   });
   return `channels.email.providers = ["mail"]
     channels.sms.providers = ["outbox"]
+    http.public_url = "https://notify.shop.example"
     providers.mail = { kind = "smtp", url = "smtp://127.0.0.1:${await listening(server)}", from = "shop@example.com" }`;
 }
 

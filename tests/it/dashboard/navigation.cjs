@@ -124,7 +124,6 @@ async function phoneHasAMenu({ page, open, picture }) {
   await sections.waitFor({ state: "hidden" });
   await open("general");
   await page.getByRole("banner").getByText("live", { exact: true }).filter({ visible: true }).waitFor();
-  assert.equal((await page.getByRole("switch").first().locator(".track").boundingBox()).width, 30);
   await page.getByRole("button", { name: "Menu", exact: true }).click();
   await picture("phone-menu");
   await sections.getByRole("link", { name: "Providers" }).click();

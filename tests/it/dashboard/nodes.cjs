@@ -32,7 +32,7 @@ require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, ope
   await sees(warning);
   await picture("nodes-differ");
   await open("overview");
-  await page.getByRole("button", { name: /more warnings/ }).click();
+  await page.getByRole("button", { name: /more warning/ }).click();
   await page.getByRole("list", { name: "Needs attention" }).getByText(warning).waitFor();
   await picture("overview-configuration-warning");
 

@@ -127,7 +127,6 @@ async function followsThePublicUrlWarning(admin, server) {
   await field("URL").fill(`smtp://${server}`);
   await field("From").fill("shop@shop.example");
   await submit();
-  // The warning appears once an email needs an unsubscribe link.
   const apiKey = readFileSync(`${folder}/.belfry/api-key`, "utf8").trim();
   const offer = { class: "marketing", to: { email: "bo@example.com" }, content: { subject: "Sale", text: "Now." } };
   const response = await fetch(`${url}/v1/notifications`, {
@@ -135,10 +134,10 @@ async function followsThePublicUrlWarning(admin, server) {
     headers: { authorization: `Bearer ${apiKey}`, "content-type": "application/json", "idempotency-key": "sale" },
     body: JSON.stringify(offer),
   });
-  assert(response.ok, await response.text());
+  assert.match(await response.text(), /http.public_url is not set/);
   await open("overview");
-  const warning = page.getByRole("list", { name: "Needs attention" }).getByRole("link", { name: "public URL" });
-  assert.match(await warning.textContent(), /unsubscribe link in digest or marketing email\./);
+  const warning = page.getByRole("list", { name: "Needs attention" }).getByRole("link", { name: "public_url" });
+  assert.match(await warning.textContent(), /emails of digest, marketing are refused/);
   await checkScreen(admin, "public-url-warning");
   await warning.click();
   await card("Public URL").getByText("Not set").waitFor();
