@@ -121,8 +121,8 @@ async function followsTheCountriesHint(admin, server) {
   await submit("Cancel");
 }
 
-async function followsThePublicUrlWarning(admin, server) {
-  const { page, url, field, submit, card, open, click } = admin;
+async function setsThePublicUrl(admin, server) {
+  const { url, field, submit, card, open, click } = admin;
   await chooseProviderKind(admin, "Email", "SMTP");
   await field("URL").fill(`smtp://${server}`);
   await field("From").fill("shop@shop.example");
@@ -135,17 +135,12 @@ async function followsThePublicUrlWarning(admin, server) {
     body: JSON.stringify(offer),
   });
   assert.match(await response.text(), /http.public_url is not set/);
-  await open("overview");
-  const warning = page.getByRole("list", { name: "Needs attention" }).getByRole("link", { name: "public_url" });
-  assert.match(await warning.textContent(), /emails of digest, marketing are refused/);
-  await checkScreen(admin, "public-url-warning");
-  await warning.click();
+  await open("general");
   await card("Public URL").getByText("Not set").waitFor();
   await click("Set public URL");
   await field("Public URL").fill(await suggestionOf(field("Public URL")));
   await submit();
-  await open("overview");
-  await warning.waitFor({ state: "detached" });
+  await card("Public URL").getByText("Not set").waitFor({ state: "detached" });
 }
 
 async function publishesDnsRecords(admin, zone) {
@@ -183,7 +178,7 @@ async function main() {
     await addsWebPush(admin);
     await allowsAnOrigin(admin);
     await followsTheCountriesHint(admin, server);
-    await followsThePublicUrlWarning(admin, server);
+    await setsThePublicUrl(admin, server);
     await publishesDnsRecords(admin, zone);
   });
 }

@@ -11,7 +11,8 @@ use crate::server::LiveServer;
 
 /// Starts a node that only serves the API, and one that also delivers.
 fn start_nodes(url: &str) -> [LiveServer; 2] {
-    let mut nodes = [(); 2].map(|()| LiveServer::start_with_store(Runtime::new().unwrap(), &redis_store(url), CONFIG));
+    let store = redis_store(url) + "store.redis.durability = 'ack'\n";
+    let mut nodes = [(); 2].map(|()| LiveServer::start_with_store(Runtime::new().unwrap(), &store, CONFIG));
     nodes[0].restart_with_roles(CONFIG, "api");
     nodes
 }

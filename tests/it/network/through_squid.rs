@@ -192,7 +192,7 @@ fn doctor_reaches_providers_queues_and_sign_on_through_the_proxy_and_names_a_wro
     let receivers = start_receivers();
     let https = format!("provider.test:{}", receivers.ports[0]);
     let mut config = format!(
-        "network.proxy = 'env'\nhttp.public_url = 'https://notify.example.com'\n\
+        "network.proxy = 'env'\nhttp.public_url = 'https://notify.example.com'\nchannels.email.providers = ['mail', 'ses']\n\
          [providers.mail]\nkind = 'resend'\nfrom = 'shop@example.com'\napi_key_file = 'secret'\nca_file = 'root.pem'\n\
          url = 'https://{https}'\n\
          [providers.ses]\nkind = 'ses'\nfrom = 'shop@example.com'\nregion = 'eu-west-1'\nurl = 'https://{https}'\n\

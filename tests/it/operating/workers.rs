@@ -20,7 +20,7 @@ use crate::server::LiveServer;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Every long-running worker of a node with all roles and features.
-const WORKERS: &str = "accepted claims,alerts,archiver,broadcasts,claimer,consumer,consumer lag,\
+const WORKERS: &str = "accepted claims,alerts,archiver,broadcasts,claimer,clock,consumer,consumer lag,\
     counters,digests,end batches,ended work,engagement,expiry,heartbeat,history catch-up,\
     history changes,history expiry,history facts,history mark,history mirror,history mirror fill,history monitor,\
     history mover,inbox announcements,inbox poll,inboxes,mailboxes,mark batches,opt-outs,pauses,probe,\

@@ -63,7 +63,7 @@ fn slow_a_provider_is_set_checked_tested_and_exported_from_the_command_line() {
     assert!(run("doctor", 3).contains("caps.few has no effect"));
     assert!(
         run("settings delete caps.few", 0).contains("Deleted")
-            && run("settings delete caps.few", 0).contains("Nothing")
+            && run("settings delete caps.few", 3).contains("Nothing")
     );
     run("settings set http.public_url https://notify.example.com", 0);
     let sender = run("settings set senders.shop tenants=default domain=example.com", 0);

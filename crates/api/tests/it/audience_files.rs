@@ -118,7 +118,9 @@ async fn the_upload_and_the_preview_report_how_the_file_was_parsed() {
 async fn slow_a_workbooks_number_prints_as_the_sheet_shows_it_and_compares_as_its_value() {
     let app = TestApp::new().await;
     let app = TestApp { api_key: app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await, ..app };
-    let text = "{{ rate }} {{ rate > 0.1 and rate < 0.2 }} {{ total }} {{ total|number * 2 }} {{ debt }} {{ debt < 0 }} {{ plain }}";
+    // A row can be sent only if it renders as expected.
+    let text = r#"{% set line %}{{ rate }} {{ total }} {{ total|number * 2 }} {{ debt }} {{ plain }}{% endset %}
+        {% if line != "15% € 1,234.50 2469.008 (1,200) 2.5" or not 0.1 < rate < 0.2 or debt > 0 %}{{ wrong }}{% endif %}Hi"#;
     let files = json!({"meta.toml": "description = 'Rates'\nchannels = ['email']\nlocale = 'en'", "subject.txt": "Rates", "text.txt": text,
         "sample.json": r#"{"rate": 0.1, "total": 1, "debt": 1, "plain": 1}"#});
     let saved = app.request(Method::PUT, "/v1/templates/rates").json(&json!({"files": files})).send().await.json();
@@ -132,8 +134,11 @@ async fn slow_a_workbooks_number_prints_as_the_sheet_shows_it_and_compares_as_it
         .map(|(style, value)| format!(r#"<c s="{style}"><v>{value}</v></c>"#));
     let row = Vec::from_iter(["mia@example.org"].into_iter().chain(cells.iter().map(String::as_str)));
     let sheet = sheet_rows(&[&["email", "rate", "total", "debt", "plain"], &row]);
-    let file = workbook_with_styles(&[("People", &sheet)], styles);
-    upload_bytes(&app, &format!("{path}/audience"), "application/octet-stream", file).await;
-    let preview = broadcast_action(&app, &path, "preview").await.text;
-    assert!(preview.contains("15% true € 1,234.50 2469.008 (1,200) true 2.5"), "{preview}");
+    let without_percent = styles.replace(r#"<xf numFmtId="9"/>"#, r#"<xf numFmtId="0"/>"#);
+    for (styles, sendable_count) in [(styles, 1), (&without_percent, 0)] {
+        let file = workbook_with_styles(&[("People", &sheet)], styles);
+        upload_bytes(&app, &format!("{path}/audience"), "application/octet-stream", file).await;
+        let preview = broadcast_action(&app, &path, "preview").await.json();
+        assert_eq!(preview["sendable"], sendable_count, "{preview}");
+    }
 }

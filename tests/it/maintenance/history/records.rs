@@ -255,6 +255,8 @@ fn a_database_whose_records_need_the_lost_secret_is_not_adopted() {
     app.run_workflow("first", "ann");
     app.server.stop();
     app.redis.query::<()>(&["FLUSHALL"]);
+    // Postgres has a copy of the secret, which only the lost key could open.
+    fs::write(app.server.dir.path().join("history-key"), "5f".repeat(32)).unwrap();
     let start_error = |code: Option<&str>| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_belfry"));
         command.current_dir(app.server.dir.path()).env_clear().envs(code.map(|code| ("BELFRY__HISTORY__ADOPT", code)));
