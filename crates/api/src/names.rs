@@ -36,7 +36,8 @@ impl NameKind {
                 name == DEFAULT_BRAND || api.call_store("brand", api.directory.brands.get(owner, name)).await?.is_some()
             }
             Self::Template => {
-                api.deps.templates.folder().origin(name).is_some() || api.call_store("template", api.deps.templates.record(owner, name)).await?.is_some()
+                api.deps.templates.folder().origin(name).is_some()
+                    || api.call_store("template", api.deps.templates.record(owner, name)).await?.is_some()
             }
             Self::Workflow => {
                 api.call_store("cancel_workflow", api.deps.workflows.triggers.has_ever_existed(owner, name)).await?

@@ -55,7 +55,9 @@ fn slow_a_failover_that_loses_writes_resets_streams_and_hides_nothing_later() {
     group.wait_for_failover();
 
     assert_eq!(read_until_unread_count(&reader, &mut stream).0, "reset, a unread, 1");
-    writer.get(INBOX_PATH);
+    wait_until("the writer has found the new primary", TIMEOUT, || {
+        (writer.call("GET", INBOX_PATH, None, None).0 == 200).then_some(())
+    });
     let resume = || read_until_unread_count(&writer, &mut open_stream(&writer, &lost_id)).0;
     assert_eq!(resume(), "reset, a unread, 1");
     for round in 2..=5 {
