@@ -82,8 +82,8 @@ test("a configuration warning leads an admin to the screen that changes its key"
   }
 });
 
-test("a missing public URL is urgent only while live messages of an affected class are sent", () => {
-  const text = "http.public_url is not set: emails of digest, marketing have an unsubscribe link";
+test("a public URL without HTTPS is urgent only while live messages of an affected class are sent", () => {
+  const text = "http.public_url is not https: emails of digest, marketing have an unsubscribe link";
   const nodes = [{ ...NODE, warnings: [{ text, is_serious: true }] }];
   const toneWith = (recent) => healthIssues({ ...HEALTHY, nodes, recent })[0].tone;
   assert.equal(toneWith({ "in/receipt": 5, "in/marketing": 1, "test_in/marketing": 1 }), "warning");
